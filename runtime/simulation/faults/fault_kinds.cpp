@@ -20,6 +20,8 @@ using k = fault_kind;
 // - `disk_rollback` is undetectable if no peer has seen the node's later writes.
 // - `hold_large` has no effect on most services, which send no large frames.
 // `crash_actor` has a high weight, because all actors of all nodes share its faults.
+//
+// Columns: kind, name, nodes_min, nodes_max, amount_min, amount_max, calm_weight, weight.
 constexpr std::array<fault_traits, fault_kind_count> fault_table{{
     {k::crash, "crash", 1, unbounded, 0, -1, 1, 2},
     {k::kill, "kill", 1, unbounded, 0, -1, 1, 1},
@@ -67,6 +69,7 @@ constexpr std::array<fault_traits, fault_kind_count> fault_table{{
     {k::remove, "remove", 1, unbounded, 0, -1, 0, 0},
 }};
 
+/// traits_of() uses the kind as an index into the table.
 constexpr bool is_in_enum_order() {
   for (std::size_t i = 0; i < fault_table.size(); ++i)
     if (static_cast<std::size_t>(fault_table[i].kind) != i) return false;

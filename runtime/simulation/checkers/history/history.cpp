@@ -11,6 +11,8 @@ history::index history::invoke(invocation call) {
   ensure(call.time_ns >= latest_ns_, call.time_ns, latest_ns_);
   latest_ns_ = call.time_ns;
   pending_[call.process] = operations_.size();
+
+  // The operation is open, and has no completion position, until complete() is called.
   operation op{};
   static_cast<invocation&>(op) = std::move(call);
   op.invoked_at = event_count_++;
@@ -26,6 +28,8 @@ void history::complete(index op_index, completion result) {
   ensure(result.time_ns >= latest_ns_, result.time_ns, latest_ns_);
   latest_ns_ = result.time_ns;
   pending_.erase(pending);
+
+  // An unknown outcome takes a position too, but the operation may still take effect after it.
   op.output = std::move(result.output);
   op.version = result.version;
   op.outcome = result.outcome;
@@ -56,6 +60,8 @@ std::string to_text(const operation& op) {
       return text + (op.f == "cas" ? " -> did not match" : ", failed");
     case operation_outcome::done: break;
   }
+
+  // A read always shows its result, even null. Other operations show one only if they have one.
   if (is_read_function(op.f) || op.output != history_value{}) text += " -> " + to_text(op.output);
   return text;
 }
@@ -63,9 +69,11 @@ std::string to_text(const operation& op) {
 std::string to_text_with_location(const operation& op) {
   auto text = "process " + std::to_string(op.process);
   if (op.invocation_line > 0) {
-    text += op.completion_line > 0 ? ", lines " + std::to_string(op.invocation_line) + "-" +
-                                         std::to_string(op.completion_line)
-                                   : ", line " + std::to_string(op.invocation_line);
+    if (op.completion_line > 0)
+      text += ", lines " + std::to_string(op.invocation_line) + "-" +
+              std::to_string(op.completion_line);
+    else
+      text += ", line " + std::to_string(op.invocation_line);
   }
   return text + ": " + to_text(op);
 }

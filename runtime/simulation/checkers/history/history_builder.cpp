@@ -63,6 +63,7 @@ maybe_error history_builder::add(const history_event& event) {
 }
 
 maybe_error history_builder::invoke(const history_event& event) {
+  // `history` asserts its invariants, so a file that breaks them must be rejected here.
   const auto pending = pending_.find(event.process);
   if (pending != pending_.end()) {
     return "process: " + std::to_string(event.process) +
@@ -70,6 +71,8 @@ maybe_error history_builder::invoke(const history_event& event) {
            std::to_string(history_[pending->second].invocation_line) + " has not completed";
   }
   if (auto error = validate_input(event)) return error;
+
+  // An event without a timestamp inherits the previous one.
   invocation call{.process = event.process,
                   .f = event.f,
                   .key = event.key.value_or(""),
@@ -89,6 +92,7 @@ maybe_error history_builder::invoke(const history_event& event) {
 }
 
 maybe_error history_builder::complete(const history_event& event) {
+  // The completion must match the pending invocation of its process.
   const auto pending = pending_.find(event.process);
   if (pending == pending_.end())
     return "process: " + std::to_string(event.process) +
@@ -101,6 +105,8 @@ maybe_error history_builder::complete(const history_event& event) {
     return "key: completes an operation on " + to_text(history_value{*event.key}) + invoked +
            "an operation on " + to_text(history_value{op.key});
   }
+
+  // Only a successful read has a result. The value of any other completion is ignored.
   completion result{.outcome = outcome_of(event.type),
                     .output = {},
                     .version = event.version,

@@ -16,6 +16,7 @@ line_state next_line(std::istream& in, std::string& line, std::size_t bytes_max)
   auto* buffer = in.rdbuf();
   for (;;) {
     const auto c = buffer->sbumpc();
+    // The last line need not end with a newline.
     if (c == std::char_traits<char>::eof())
       return line.empty() ? line_state::end : line_state::read;
     if (c == '\n') return line_state::read;
@@ -52,11 +53,15 @@ result<history> read_history(std::istream& in, const std::string& name, object_m
           "the line is longer than " + std::to_string(limits.line_bytes_max) + " bytes");
     }
     if (is_blank(line)) continue;
+
+    // Parse the line, and check that its event fits the history so far.
     auto event = parse(line);
     if (!event) return line_error(name, line_number, event.error().text);
     event->line = line_number;
     if (auto error = builder.add(*event)) return line_error(name, line_number, *error);
-    if (event->type == event_type::invoke && ++invoked > limits.operations_max) {
+
+    if (event->type == event_type::invoke) ++invoked;
+    if (invoked > limits.operations_max) {
       return line_error(name, line_number,
                         "more than " + std::to_string(limits.operations_max) + " operations");
     }

@@ -25,6 +25,7 @@ void append_quoted(std::string& to, const std::string& from, std::size_t begin, 
   }
 }
 
+/// Returns `text` in quotes. Of a long text, shows only the beginning, the size and the end.
 std::string quoted(const std::string& text) {
   std::string result = "\"";
   if (text.size() <= quoted_bytes_max) {
@@ -37,6 +38,7 @@ std::string quoted(const std::string& text) {
   return result + "\"";
 }
 
+/// Returns the shortest text that reads back as `number`.
 std::string format_double(double number) {
   char digits[32];
   const auto end = std::to_chars(std::begin(digits), std::end(digits), number);
@@ -57,6 +59,7 @@ std::string to_text(const history_value& v) {
 }
 
 history_value number_value(double number) {
+  // Up to this magnitude, a double represents every integer exactly.
   constexpr double exact_max = 9007199254740992.0;  // 2^53
   if (std::fabs(number) <= exact_max && std::trunc(number) == number)
     return static_cast<std::int64_t>(number);

@@ -21,6 +21,7 @@ json json_of(const history_value& v) {
   return std::visit(to_json_value{}, v);
 }
 
+/// Returns the `value` of an invocation, which is [old, new] for a cas.
 json input_json(const operation& op) {
   if (op.f == "cas") return json::array({json_of(op.expected), json_of(op.input)});
   return json_of(op.input);
@@ -35,6 +36,8 @@ json invocation_json(const operation& op) {
   return event_json(op, "invoke", input_json(op), op.time_ns);
 }
 
+/// Returns the `ok` or `fail` event of `op`. Only a read has a result, so all other operations
+/// repeat their input.
 json completion_json(const operation& op) {
   if (op.outcome == operation_outcome::failed)
     return event_json(op, "fail", input_json(op), op.completed_ns);
@@ -56,6 +59,7 @@ struct output_event {
   bool is_invocation;
 };
 
+/// Returns the invocations and completions in history order. An open operation has no completion.
 std::vector<output_event> events_of(const history& hist) {
   std::vector<output_event> events;
   events.reserve(2 * hist.size());
@@ -74,10 +78,15 @@ status write_history(std::ostream& out, const history& hist) {
   try {
     for (const auto& e : events_of(hist)) {
       auto& running = pending[e.op->process];
-      if (e.is_invocation && running != nullptr)
-        out << info_json(*running, e.op->time_ns).dump() << '\n';
-      running = e.is_invocation ? e.op : nullptr;
-      out << (e.is_invocation ? invocation_json(*e.op) : completion_json(*e.op)).dump() << '\n';
+      if (e.is_invocation) {
+        // If the process's previous operation has no completion, its outcome is unknown.
+        if (running != nullptr) out << info_json(*running, e.op->time_ns).dump() << '\n';
+        running = e.op;
+        out << invocation_json(*e.op).dump() << '\n';
+      } else {
+        running = nullptr;
+        out << completion_json(*e.op).dump() << '\n';
+      }
     }
   } catch (const json::exception&) {
     return failure{errc::invalid_input,

@@ -12,6 +12,7 @@ namespace understudy::checkers {
 
 namespace {
 
+/// The value of one known field of the event, as far as the parser has read it.
 struct field {
   enum class kind { absent, scalar, list, invalid } kind = kind::absent;
   std::vector<history_value> items;
@@ -23,7 +24,8 @@ constexpr std::array<std::string_view, 7> field_names{"process", "type",    "f",
 enum field_index { process, type, f, key_field, value, time_ns, version, field_count };
 using fields = std::array<field, field_count>;
 
-/// A SAX handler that collects the known fields of one JSON object.
+/// A SAX handler that collects the known fields of one JSON object. The parser calls one function
+/// for each token, and stops if that function returns false.
 class event_sax_handler {
  public:
   const fields& parsed_fields() const { return fields_; }
@@ -38,6 +40,7 @@ class event_sax_handler {
     return add_item(history_value{static_cast<std::int64_t>(n)});
   }
   bool number_float(double n, const std::string& literal) {
+    // The parser also passes an integer here if it overflows 64 bits.
     if (literal.find_first_of(".eE") == std::string::npos)
       return reject("does not fit into a signed 64-bit integer: write it as a string");
     return add_item(number_value(n));
@@ -46,18 +49,27 @@ class event_sax_handler {
   bool binary(nlohmann::json::binary_t&) { return reject("is binary"); }
 
   bool start_object(std::size_t) {
-    if (depth_++ == 0) return true;
+    ++depth_;
+    if (depth_ == 1) return true;  // This is the event itself.
     return reject("is an object");
   }
   bool start_array(std::size_t) {
     if (depth_ == 0) return fail("must be a JSON object, is a list");
-    if (depth_++ != 1) return reject("is a list of lists");
+    ++depth_;
+    if (depth_ > 2) return reject("is a list of lists");
     if (current_ != nullptr) current_->kind = field::kind::list;
     return true;
   }
-  bool end_object() { return --depth_, true; }
-  bool end_array() { return --depth_, true; }
+  bool end_object() {
+    --depth_;
+    return true;
+  }
+  bool end_array() {
+    --depth_;
+    return true;
+  }
   bool key(std::string& name) {
+    // Only the keys of the event itself select a field.
     if (depth_ != 1) return true;
     current_ = nullptr;
     for (std::size_t i = 0; i < field_count; ++i)
@@ -74,10 +86,12 @@ class event_sax_handler {
   }
 
  private:
+  /// Stops the parser with the error `message`.
   bool fail(std::string message) {
     error_ = std::move(message);
     return false;
   }
+  /// Marks the current field as invalid, and goes on. An unknown field may hold anything.
   bool reject(const char* reason) {
     if (depth_ == 0) return fail(std::string{"must be a JSON object, "} + reason);
     if (current_ == nullptr) return true;
@@ -85,6 +99,7 @@ class event_sax_handler {
     if (current_->error.empty()) current_->error = reason;
     return true;
   }
+  /// Stores `v` as the value of the current field, or as an item of its list.
   bool add_item(history_value v) {
     if (depth_ == 0) return fail("must be a JSON object");
     if (current_ == nullptr || current_->kind == field::kind::invalid) return true;
@@ -96,8 +111,8 @@ class event_sax_handler {
   }
 
   fields fields_;
-  field* current_ = nullptr;
-  std::size_t depth_ = 0;
+  field* current_ = nullptr;  ///< The field that is being read, or null if that field is unknown.
+  std::size_t depth_ = 0;     ///< 0 outside the event, 1 among its fields, and more inside a value.
   std::string error_;
 };
 
@@ -121,6 +136,7 @@ result<T> read_scalar(const fields& parsed, field_index index, const char* requi
   return invalid_event(name + ": " + requirement + ", is " + to_text(entry.items[0]));
 }
 
+/// Returns true if the field exists and is not null.
 bool is_present(const fields& parsed, field_index index) {
   const auto& entry = parsed.at(index);
   return entry.kind != field::kind::absent &&
@@ -132,6 +148,7 @@ std::optional<failure> read_operation_fields(const fields& parsed, history_event
   const auto process_id = read_scalar<std::int64_t>(parsed, process, "must be an integer");
   if (!process_id) return process_id.error();
   e.process = *process_id;
+
   const auto kind = read_scalar<std::string>(parsed, type, "must be invoke, ok, fail or info");
   if (!kind) return kind.error();
   const auto known = parse_event_type(*kind);
@@ -139,9 +156,12 @@ std::optional<failure> read_operation_fields(const fields& parsed, history_event
     return invalid_event("type: must be invoke, ok, fail or info, is " +
                          to_text(history_value{*kind}));
   e.type = *known;
+
   auto function_name = read_scalar<std::string>(parsed, f, "must be the operation's name");
   if (!function_name) return function_name.error();
   e.f = std::move(*function_name);
+
+  // The key is optional.
   if (!is_present(parsed, key_field)) return {};
   auto object = read_scalar<std::string>(parsed, key_field, "must be a string");
   if (!object) return object.error();
@@ -149,6 +169,8 @@ std::optional<failure> read_operation_fields(const fields& parsed, history_event
   return {};
 }
 
+/// Reads the optional fields `value`, `time_ns` and `version` into `e`. Returns the first error, or
+/// nullopt.
 std::optional<failure> read_value_fields(const fields& parsed, history_event& e) {
   const auto& v = parsed[value];
   if (v.kind == field::kind::invalid)

@@ -35,6 +35,7 @@ class edn_parser {
     out = std::string{read_word()};
     return !out.empty();
   }
+  /// Reads a string, a keyword, an integer or nil. A keyword becomes a string with a leading colon.
   bool read_value(history_value& out) {
     skip_space();
     if (rest_.starts_with('"')) return read_string(out);
@@ -51,6 +52,7 @@ class edn_parser {
   void skip_space() {  // EDN treats commas as whitespace.
     rest_.remove_prefix(std::min(rest_.find_first_not_of(" \t\r,"), rest_.size()));
   }
+  /// Reads up to the next space or delimiter.
   std::string_view read_word() {
     const auto end = std::min(rest_.find_first_of(" \t\r,}]\"[{:"), rest_.size());
     const auto found = rest_.substr(0, end);
@@ -58,12 +60,27 @@ class edn_parser {
     return found;
   }
   static bool parse_atom(std::string_view word, history_value& out) {
-    if (word == "nil") return out = history_value{}, true;
+    if (word == "nil") {
+      out = history_value{};
+      return true;
+    }
+
+    // Anything else must be an integer, with no characters left over.
     std::int64_t number = 0;
     const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
     out = number;
     return error == std::errc{} && end == word.data() + word.size() && !word.empty();
   }
+  /// Returns the character that a backslash followed by `escape` stands for.
+  static char unescape(char escape) {
+    switch (escape) {
+      case 'n': return '\n';
+      case 't': return '\t';
+      case 'r': return '\r';
+      default: return escape;
+    }
+  }
+  /// Reads a string, whose opening quote is at the cursor.
   bool read_string(history_value& out) {
     std::string found;
     for (std::size_t i = 1; i < rest_.size(); ++i) {
@@ -76,11 +93,11 @@ class edn_parser {
         found += rest_[i];
         continue;
       }
-      if (++i == rest_.size()) return false;
-      const auto escape = rest_[i];
-      found += escape == 'n' ? '\n' : escape == 't' ? '\t' : escape == 'r' ? '\r' : escape;
+      ++i;
+      if (i == rest_.size()) return false;
+      found += unescape(rest_[i]);
     }
-    return false;
+    return false;  // The closing quote is missing.
   }
 
   std::string_view rest_;
@@ -92,16 +109,22 @@ struct edn_field {
 };
 using edn_map = std::map<std::string, edn_field>;
 
+/// Reads a single value or a vector of values. Returns false on a syntax error.
 bool read_field(edn_parser& line, edn_field& out) {
+  // A valid event has at most two items. The limit bounds the memory for a malicious line.
+  constexpr std::size_t items_max = 3;
+
   out.is_list = line.consume('[');
-  while (!(out.is_list && line.consume(']'))) {
-    if (out.items.size() == 3) return false;
+  while (true) {
+    if (out.is_list && line.consume(']')) break;
+    if (out.items.size() == items_max) return false;
     if (!line.read_value(out.items.emplace_back())) return false;
     if (!out.is_list) break;
   }
   return true;
 }
 
+/// Reads the map that makes up the whole line. Returns false on a syntax error.
 bool read_map(edn_parser& line, edn_map& out) {
   if (!line.consume('{')) return false;
   while (!line.consume('}')) {
@@ -111,6 +134,7 @@ bool read_map(edn_parser& line, edn_map& out) {
   return line.at_end();
 }
 
+/// Returns the value of the field `name` if it is a single value of type T, or else null.
 template <class T>
 const T* find_scalar(const edn_map& map, const char* name) {
   const auto found = map.find(name);
@@ -133,6 +157,8 @@ result<history_event> parse_porcupine_event(const std::string& text) {
   edn_map map;
   if (!read_map(line, map))
     return edn_error("is not an EDN map of keywords, integers, strings and nil");
+
+  // The process, the type and the function are required.
   history_event e;
   const auto* process_id = find_scalar<std::int64_t>(map, "process");
   if (process_id == nullptr) return edn_error(":process: must be an integer");
@@ -142,6 +168,8 @@ result<history_event> parse_porcupine_event(const std::string& text) {
   e.type = *type;
   e.f = keyword_name(map, "f");
   if (e.f.empty()) return edn_error(":f: must be a keyword, the operation's name");
+
+  // The key and the value are optional.
   if (const auto* key = find_scalar<std::string>(map, "key"))
     e.key = *key;
   else if (map.contains("key"))

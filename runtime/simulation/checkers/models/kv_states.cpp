@@ -9,6 +9,7 @@ namespace {
 
 using kind = enum encoded_operation::kind;
 
+/// Combines two IDs into one key for a hash table.
 std::uint64_t pack_pair(std::uint32_t a, std::uint32_t b) {
   return (std::uint64_t{a} << 32u) | b;
 }
@@ -20,6 +21,8 @@ kv_states::kv_states(const history& hist, const std::vector<std::size_t>& subset
   encode_reads(hist, subset, until);
   encode_mutations(hist, subset, until);
   std::ranges::sort(operations_, {}, &encoded_operation::invoked_at);
+
+  // Summarize the gets of each distinct result.
   for (const auto& p : operations_) {
     if (p.is_mutation()) continue;
     auto& r = read_values_[p.from];
@@ -28,14 +31,19 @@ kv_states::kv_states(const history& hist, const std::vector<std::size_t>& subset
     r.last_read = &p;
     last_read_invocation_ = std::max(last_read_invocation_, p.invoked_at);
   }
+
+  // Create the states `dead` and `absent`. Appends can lead from `absent` to every result.
   prefixes_.resize(2);
   prefixes_[absent] = with_read_bounds({0, static_cast<std::uint32_t>(read_values_.size()), 0});
+
+  // Prepare the lookahead queries.
   index_restoring_puts();
   index_substrings();
 }
 
 void kv_states::encode_reads(const history& hist, const std::vector<std::size_t>& subset,
                              std::size_t until) {
+  // Group the gets by their result. A get that returned null keeps the ID 0.
   std::map<std::string, std::vector<encoded_operation>> by_value;
   read_values_.resize(1);
   for (const auto index : subset) {
@@ -46,6 +54,8 @@ void kv_states::encode_reads(const history& hist, const std::vector<std::size_t>
     else
       operations_.push_back(*p);
   }
+
+  // Number the results in sorted order, so that those with a common prefix are adjacent.
   for (auto& [value, gets] : by_value) {
     for (auto& p : gets) {
       p.from = static_cast<std::uint32_t>(read_values_.size());
@@ -77,6 +87,7 @@ std::uint32_t kv_states::intern_text(const history_value& v) {
   return number;
 }
 
+// Fills in the latest positions of the gets whose results start with `p`.
 kv_states::prefix kv_states::with_read_bounds(prefix p) const {
   for (auto i = p.first; i < p.last; ++i) {
     const auto& r = read_values_[i];
@@ -88,6 +99,7 @@ kv_states::prefix kv_states::with_read_bounds(prefix p) const {
 }
 
 object_states::state kv_states::intern_prefix(prefix p) {
+  // No get has returned a value with this prefix.
   if (p.first == p.last) return dead;
   const auto [it, added] =
       state_ids_.emplace(std::pair{p.first, p.length}, static_cast<state>(prefixes_.size()));
@@ -96,6 +108,9 @@ object_states::state kv_states::intern_prefix(prefix p) {
 }
 
 object_states::state kv_states::extend(const prefix& base, std::string_view suffix) {
+  // The results in the range of `base` agree on their first `base.length` bytes, so they are sorted
+  // by the bytes that follow. For example, appending "b" to "a" narrows the range {"aa", "ab",
+  // "abc"} to {"ab", "abc"}. Entry 0, which stands for null, never matches.
   const auto slice = [&](const read_value& r) {
     return r.value.substr(base.length, suffix.size());
   };
@@ -109,8 +124,12 @@ object_states::state kv_states::extend(const prefix& base, std::string_view suff
 }
 
 std::optional<object_states::state> kv_states::apply(state s, const encoded_operation& op) {
+  // A put of null deletes the key, and no append makes a dead value observable again.
   if (op.kind == kind::set && op.to == null_text) return absent;
   if (op.kind == kind::append && s == dead) return dead;
+
+  // A put ignores the previous state, so its transition is cached under `dead`. It acts like an
+  // append to the empty string.
   const auto from = op.kind == kind::set ? dead : s;
   const auto [it, added] = transitions_.emplace(pack_pair(from, op.to), dead);
   if (added) {
@@ -124,6 +143,8 @@ std::optional<object_states::state> kv_states::apply(state s, const encoded_oper
 bool kv_states::is_consistent(state s, const encoded_operation& op) const {
   if (s == dead) return false;
   const auto& value = read_values_[op.from].value;
+  // A get of an absent key may return null or "". In any other state, the result must be the whole
+  // stored value.
   if (s == absent) return value.empty();
   return prefixes_[s].covers(op.from) && value.size() == prefixes_[s].length;
 }
@@ -135,6 +156,7 @@ bool kv_states::can_enable(const encoded_operation& mutation, const encoded_oper
 }
 
 std::size_t kv_states::last_enabled_invocation(const encoded_operation& mutation) const {
+  // Wherever no index gives the exact answer, the last get is a safe upper bound.
   if (mutation.kind == kind::append)
     return has_substring_index_ ? last_containing_[mutation.to] : last_read_invocation_;
   if (mutation.to == null_text) return last_read_invocation_;
@@ -150,6 +172,7 @@ bool kv_states::is_invalidated(state previous, state current, const encoded_oper
 
 const encoded_operation* kv_states::find_later_invalidated(state previous, state current,
                                                            std::size_t position) const {
+  // Among the gets that `previous` can still serve and `current` cannot, find the last invoked.
   const auto [it, added] = invalidated_cache_.emplace(pack_pair(previous, current), nullptr);
   if (added) {
     const auto& b = prefixes_[previous];
@@ -159,16 +182,21 @@ const encoded_operation* kv_states::find_later_invalidated(state previous, state
       if (it->second == nullptr || last->invoked_at > it->second->invoked_at) it->second = last;
     }
   }
-  return it->second != nullptr && it->second->invoked_at > position ? it->second : nullptr;
+
+  const auto* latest = it->second;
+  return latest != nullptr && latest->invoked_at > position ? latest : nullptr;
 }
 
 bool kv_states::can_restore(const encoded_operation& mutation, const encoded_operation& op) const {
+  // Only a put starts the value anew. After a delete, appends can build any result. Any other put
+  // must store a prefix of the result.
   if (mutation.kind != kind::set) return false;
   if (mutation.to == null_text) return true;
   return op.from != 0 && read_values_[op.from].value.starts_with(texts_[mutation.to]);
 }
 
 void kv_states::index_restoring_puts() {
+  // Find the last delete, and the last put of each text.
   std::size_t last_removed = 0;
   std::unordered_map<std::string_view, std::size_t> last_put;
   std::set<std::size_t> lengths;
@@ -182,6 +210,8 @@ void kv_states::index_restoring_puts() {
     lengths.insert(texts_[p.to].size());
     apply(dead, p);  // Fill `transitions_`, which last_enabled_invocation() looks up.
   }
+
+  // A result can be restored by a delete, or by the put of any of its prefixes.
   last_restoring_invocation_.assign(read_values_.size(), last_removed);
   for (std::size_t number = 1; number < read_values_.size(); ++number) {
     const auto& value = read_values_[number].value;
@@ -208,13 +238,16 @@ void kv_states::index_substrings() {
   }
   std::size_t bytes = 0;
   for (const auto& r : read_values_) bytes += r.value.size();
-  has_substring_index_ = any_set && bytes * lengths.size() <= lookups_max && !lengths.contains(0);
+
+  const bool is_affordable = bytes * lengths.size() <= lookups_max;
+  has_substring_index_ = any_set && is_affordable && !lengths.contains(0);
   if (!has_substring_index_) return;
   last_containing_.assign(texts_.size(), 0);
   for (std::uint32_t value = 1; value < read_values_.size(); ++value)
     for (const auto length : lengths) index_substrings_in(value, length);
 }
 
+// Looks up each substring of `length` bytes of the get result `value` among the known texts.
 void kv_states::index_substrings_in(std::uint32_t value, std::size_t length) {
   const auto& r = read_values_[value];
   for (std::size_t offset = 0; offset + length <= r.value.size(); ++offset) {
@@ -227,6 +260,7 @@ void kv_states::index_substrings_in(std::uint32_t value, std::size_t length) {
 }
 
 bool kv_states::contains(std::uint32_t value, std::uint32_t text) const {
+  // Without the index, any result may contain any text. That only prunes less.
   return !has_substring_index_ || substring_index_.contains(pack_pair(value, text));
 }
 

@@ -20,12 +20,17 @@ std::string_view operation_names(object_model model) {
 std::optional<register_model::state> register_model::step(const state& current,
                                                           const operation& op) const {
   if (op.f == "write") return op.input;
+
+  // A failed cas must have found another value, and any other cas the expected one.
   if (op.f == "cas") {
     const bool matches = current == op.expected;
-    if (op.outcome == operation_outcome::failed)
-      return matches ? std::nullopt : std::optional{current};
-    return matches ? std::optional{op.input} : std::nullopt;
+    const bool has_failed = op.outcome == operation_outcome::failed;
+    if (has_failed && !matches) return current;
+    if (!has_failed && matches) return op.input;
+    return std::nullopt;
   }
+
+  // A read must return the current value, unless its result is unknown.
   if (op.outcome == operation_outcome::open || current == op.output) return current;
   return {};
 }
@@ -39,6 +44,9 @@ std::optional<std::string> kv_bytes(const history_value& v) {
 std::optional<kv_model::state> kv_model::step(const state& current, const operation& op) const {
   if (op.f == "put") return kv_bytes(op.input);
   if (op.f == "append") return current.value_or("") + kv_bytes(op.input).value_or("");
+
+  // A get must return the current value, unless its result is unknown. An absent key may read as
+  // "".
   const auto observed = kv_bytes(op.output);
   const bool agrees = current == observed || (!current && observed == "");
   if (op.outcome == operation_outcome::open || agrees) return current;

@@ -9,6 +9,8 @@ std::optional<encoded_operation> encode_interval(const history& hist, std::size_
                                                  std::size_t until) {
   const auto& op = hist[index];
   if (op.invoked_at >= until) return {};
+
+  // An operation that completes after the end of the prefix is still open within the prefix.
   encoded_operation encoded;
   encoded.invoked_at = op.invoked_at;
   encoded.completed_at = op.completed_at < until ? op.completed_at : operation::never;

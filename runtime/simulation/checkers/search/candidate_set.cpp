@@ -14,6 +14,7 @@ bool subsumes(candidate_span a, candidate_span b) {
   return true;
 }
 
+/// Hashes the state and all bits of `c`.
 std::uint64_t hash_of(candidate_span c) {
   std::uint64_t hash = 0;
   for (const auto word : c) {
@@ -23,6 +24,8 @@ std::uint64_t hash_of(candidate_span c) {
   return hash;
 }
 
+/// Returns the number of usable and settled bits, which measures how many continuations `c`
+/// permits.
 int allowed_bits(candidate_span c) {
   int bits = 0;
   for (const auto word : c.subspan(1)) bits += std::popcount(word);
@@ -32,9 +35,13 @@ int allowed_bits(candidate_span c) {
 }  // namespace
 
 bool candidate_set::covers(candidate_span c) const {
+  // An equal candidate is found by its hash, however old it is.
   if (const auto same = by_hash_.find(hash_of(c)); same != by_hash_.end())
     for (const auto row_index : same->second)
       if (std::ranges::equal(row(row_index), c)) return true;
+
+  // Otherwise compare with the newest candidates in the same state. Missing an older one costs
+  // time, but never changes the verdict.
   const auto found = by_state_.find(c[0]);
   if (found == by_state_.end()) return false;
   const auto& row_indexes = found->second;
@@ -46,17 +53,21 @@ bool candidate_set::covers(candidate_span c) const {
 
 bool candidate_set::add(candidate_span c) {
   if (covers(c)) return false;
+
+  // Drop the newest candidates in the same state that `c` makes redundant. Their rows stay in
+  // place.
   auto& row_indexes = by_state_[c[0]];
   const auto compared = std::min(row_indexes.size(), compared_max);
   const auto from = row_indexes.end() - static_cast<std::ptrdiff_t>(compared);
-  row_indexes.erase(std::remove_if(from, row_indexes.end(),
-                                   [&](std::uint32_t row_index) {
-                                     if (!subsumes(c, row(row_index))) return false;
-                                     dropped_[row_index] = true;
-                                     --live_count_;
-                                     return true;
-                                   }),
-                    row_indexes.end());
+  const auto drop_if_subsumed = [&](std::uint32_t row_index) {
+    if (!subsumes(c, row(row_index))) return false;
+    dropped_[row_index] = true;
+    --live_count_;
+    return true;
+  };
+  row_indexes.erase(std::remove_if(from, row_indexes.end(), drop_if_subsumed), row_indexes.end());
+
+  // Append `c` as a new row.
   const auto row_index = static_cast<std::uint32_t>(dropped_.size());
   rows_.insert(rows_.end(), c.begin(), c.end());
   dropped_.push_back(false);

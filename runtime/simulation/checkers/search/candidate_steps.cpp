@@ -11,6 +11,7 @@ object_states::state candidate_steps::canonical_state(object_states::state s) co
   return states_.last_observation(s) < position_ ? object_states::dead : s;
 }
 
+// Returns true if `op` can be linearized in the state `s` without changing that state.
 bool candidate_steps::settles_in(object_states::state s, const encoded_operation& op) const {
   if (!op.is_mutation()) return states_.is_consistent(s, op);
   const auto after = states_.apply(s, op);
@@ -23,15 +24,17 @@ bool candidate_steps::settles_in(object_states::state s, const encoded_operation
 // operation later.
 void candidate_steps::settle(candidate& c) {
   const auto s = state_of(c);
-  for (slot each = 0; each < slots_.slots(); ++each)
-    if (slots_[each] != slot_table::free && !is_settled(c, each) &&
-        settles_in(s, operation_at(each)))
-      set_bit(settled_bits(c), each);
+  for (slot each = 0; each < slots_.slots(); ++each) {
+    if (!is_unsettled(c, each)) continue;
+    if (settles_in(s, operation_at(each))) set_bit(settled_bits(c), each);
+  }
 }
 
 void candidate_steps::on_invocation(candidate& c, slot s) {
   const auto& op = operation_at(s);
   if (op.is_mutation()) set_bit(usable_bits(c), s);
+
+  // An open operation need never take effect, so it is settled from the start.
   if (op.is_open() || settles_in(state_of(c), op)) set_bit(settled_bits(c), s);
 }
 
@@ -40,9 +43,7 @@ void candidate_steps::on_invocation(candidate& c, slot s) {
 // The order is valid, because every unsettled operation is invoked and has not completed.
 void candidate_steps::hide_before_set(candidate& c) const {
   for (slot each = 0; each < slots_.slots(); ++each) {
-    if (slots_[each] == slot_table::free || is_settled(c, each) ||
-        !operation_at(each).is_mutation())
-      continue;
+    if (!is_unsettled(c, each) || !operation_at(each).is_mutation()) continue;
     if (operation_at(each).kind != kind::swap || states_.apply(state_of(c), operation_at(each)))
       set_bit(settled_bits(c), each);
   }
@@ -50,21 +51,26 @@ void candidate_steps::hide_before_set(candidate& c) const {
 
 // Returns true if the new state settled an operation, or enables a cas that is not settled yet.
 bool candidate_steps::makes_progress(candidate_span before, candidate_span after) const {
-  if (!std::ranges::equal(before.subspan(1 + words_), after.subspan(1 + words_))) return true;
+  const auto settled_before = before.subspan(1 + words_);
+  const auto settled_after = after.subspan(1 + words_);
+  if (!std::ranges::equal(settled_before, settled_after)) return true;
+
   for (slot each = 0; each < slots_.slots(); ++each) {
-    if (slots_[each] == slot_table::free || is_settled(after, each)) continue;
+    if (!is_unsettled(after, each)) continue;
     if (operation_at(each).kind == kind::swap && states_.apply(state_of(after), operation_at(each)))
       return true;
   }
   return false;
 }
 
+// Returns true if a later mutation, or a usable pending one, can bring back the state that `op`
+// expects.
 bool candidate_steps::is_restorable(candidate_span c, const encoded_operation& op) const {
   if (states_.last_restoring_invocation(op) > position_) return true;
-  for (slot each = 0; each < slots_.slots(); ++each)
-    if (slots_[each] != slot_table::free && is_usable(c, each) &&
-        states_.can_restore(operation_at(each), op))
-      return true;
+  for (slot each = 0; each < slots_.slots(); ++each) {
+    if (slots_[each] == slot_table::free || !is_usable(c, each)) continue;
+    if (states_.can_restore(operation_at(each), op)) return true;
+  }
   return false;
 }
 
@@ -72,12 +78,12 @@ bool candidate_steps::is_restorable(candidate_span c, const encoded_operation& o
 // and no remaining mutation can restore that state.
 bool candidate_steps::is_dead_end(candidate_span c, object_states::state previous) const {
   const auto current = state_of(c);
+
+  // Check the operations that are invoked later, and then the pending ones.
   if (const auto* later = states_.find_later_invalidated(previous, current, position_))
     if (!is_restorable(c, *later)) return true;
   for (slot each = 0; each < slots_.slots(); ++each) {
-    if (slots_[each] == slot_table::free || is_settled(c, each) ||
-        !operation_at(each).expects_state())
-      continue;
+    if (!is_unsettled(c, each) || !operation_at(each).expects_state()) continue;
     if (states_.is_invalidated(previous, current, operation_at(each)) &&
         !is_restorable(c, operation_at(each)))
       return true;
@@ -91,6 +97,8 @@ bool candidate_steps::is_dead_end(candidate_span c, object_states::state previou
 // `set`.
 bool candidate_steps::is_useless(candidate_span c, slot s) const {
   if (states_.last_enabled_invocation(operation_at(s)) > position_) return false;
+
+  // Each enabled operation must have its settled bit.
   const auto& enabled = slots_.enabled_by(s);
   for (std::size_t word = 0; word < words_; ++word)
     if ((enabled[word] & ~c[1 + words_ + word]) != 0) return false;
@@ -118,12 +126,17 @@ std::optional<candidate_steps::step_result> candidate_steps::linearize(candidate
   const auto before = state_of(c);
   const auto after = states_.apply(before, operation_at(s));
   if (!after) return {};
+
+  // The mutation takes effect. A `set` first settles the mutations whose effects it overwrites.
   step_result result{{c.begin(), c.end()}, false};
   auto& next = result.next;
   if (is_set(s)) hide_before_set(next);
   clear_bit(usable_bits(next), s);
   set_bit(settled_bits(next), s);
   next[0] = canonical_state(*after);
+
+  // Settle what the new state allows. Progress is measured against `hidden`, because merely hiding
+  // a mutation is no progress.
   const auto hidden = next;
   settle(next);
   if (is_dead_end(next, before)) return {};
@@ -139,8 +152,11 @@ namespace {
 /// the appended text.
 std::uint64_t effect_key(const encoded_operation& op, object_states::state after) {
   const std::uint64_t effect = op.kind == kind::append ? op.to : after;
-  return effect << 2u |
-         (static_cast<std::uint64_t>(op.kind) - static_cast<std::uint64_t>(kind::set));
+
+  // The two lowest bits tell the three kinds of mutations apart.
+  const auto kind_bits =
+      static_cast<std::uint64_t>(op.kind) - static_cast<std::uint64_t>(kind::set);
+  return effect << 2u | kind_bits;
 }
 
 }  // namespace
@@ -159,10 +175,12 @@ void candidate_steps::collect_moves(candidate_span c, bool allow_sets, std::vect
   out.clear();
   moves_.clear();
   for (slot each = 0; each < slots_.slots(); ++each) {
-    if (slots_[each] == slot_table::free || !is_usable(c, each) || (!allow_sets && is_set(each)))
-      continue;
+    if (slots_[each] == slot_table::free || !is_usable(c, each)) continue;
+    if (!allow_sets && is_set(each)) continue;
     const auto after = states_.apply(state_of(c), operation_at(each));
     if (!after || is_redundant(c, each, canonical_state(*after))) continue;
+
+    // Keep one move for each effect. The lowest bit separates settled from unsettled mutations.
     const auto effect = effect_key(operation_at(each), canonical_state(*after)) << 1u |
                         (is_settled(c, each) ? 1u : 0u);
     const auto same = std::ranges::find(moves_, effect, &move::effect);
@@ -172,6 +190,8 @@ void candidate_steps::collect_moves(candidate_span c, bool allow_sets, std::vect
     else if (operation_at(each).completed_at < operation_at(same->slot_index).completed_at)
       same->slot_index = each;
   }
+
+  // Prefer the mutations that no later operation needs. The search takes its moves from the end.
   std::ranges::stable_sort(moves_, std::ranges::greater{}, &move::needed_later);
   for (const auto& m : moves_) out.push_back(m.slot_index);
 }

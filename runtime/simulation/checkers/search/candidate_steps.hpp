@@ -63,6 +63,10 @@ class candidate_steps {
     return static_cast<object_states::state>(c[0]);
   }
 
+  /// Returns true if the slot `s` holds an operation that may not complete yet in `c`.
+  bool is_unsettled(candidate_span c, slot s) const {
+    return slots_[s] != slot_table::free && !is_settled(c, s);
+  }
   void hide_before_set(candidate& c) const;
   void settle(candidate& c);
   bool settles_in(object_states::state s, const encoded_operation& op) const;

@@ -12,6 +12,7 @@ struct timed_event {
   bool is_invocation;
 };
 
+/// Returns the invocations of `subset`, and its completions before `until`, in history order.
 std::vector<timed_event> events_of(const history& hist, const std::vector<std::size_t>& subset,
                                    std::size_t until) {
   std::vector<timed_event> events;
@@ -29,6 +30,9 @@ std::vector<timed_event> events_of(const history& hist, const std::vector<std::s
 entry_list::entry_list(const history& hist, const std::vector<std::size_t>& subset,
                        std::size_t until) {
   const auto events = events_of(hist, subset, until);
+
+  // Link the events in order, after the sentinel. `calls` holds the entry of each operation's
+  // invocation, so that the completion can be matched with it.
   std::vector<entry> calls(subset.size());
   nodes_.resize(events.size() + 1);
   for (entry e = 1; e < nodes_.size(); ++e) {
@@ -45,6 +49,7 @@ entry_list::entry_list(const history& hist, const std::vector<std::size_t>& subs
   }
 }
 
+// The entry keeps its own links, so that relink() can put it back (Knuth's "dancing links").
 void entry_list::unlink(entry e) {
   const auto& n = nodes_[e];
   nodes_[n.previous].next = n.next;
@@ -63,6 +68,7 @@ void entry_list::lift(entry call) {
 }
 
 void entry_list::unlift(entry call) {
+  // Undo lift() in reverse order, because the two entries may be neighbors.
   if (nodes_[call].match != head) relink(nodes_[call].match);
   relink(call);
 }

@@ -11,7 +11,12 @@ namespace understudy::checkers {
 namespace {
 
 constexpr std::size_t unlimited = std::numeric_limits<std::size_t>::max();
+/// The number of candidates that each pass keeps. The last pass drops none, and so always decides
+/// unless it reaches a limit.
 constexpr std::array<std::size_t, 4> beam_widths{16, 256, 4096, unlimited};
+
+/// The memory and the time are checked once in this many steps.
+constexpr std::size_t steps_per_limit_check = 64;
 
 struct search_event {
   std::size_t position;
@@ -19,6 +24,7 @@ struct search_event {
   bool is_invocation;
 };
 
+/// Returns the invocations and completions in history order. An open operation has no completion.
 std::vector<search_event> events_of(const object_states& states) {
   std::vector<search_event> events;
   for (std::uint32_t i = 0; i < states.operations().size(); ++i) {
@@ -46,16 +52,23 @@ class frontier_pass {
 
   frontier_outcome run() {
     std::vector<slot_table::slot> slot_of(states_.operations().size());
+
+    // The search starts with one candidate: the initial state, with no pending operation.
     candidate first(slots_.layout().row_words());
     first[0] = states_.initial();
     frontier_.add(first);
+
     for (const auto& e : events_of(states_)) {
       steps_.set_position(e.position);
-      if (e.is_invocation)
-        on_invocation(slot_of[e.operation] = slots_.acquire(e.operation), e.position);
-      else
+      if (e.is_invocation) {
+        slot_of[e.operation] = slots_.acquire(e.operation);
+        on_invocation(slot_of[e.operation], e.position);
+      } else {
         on_completion(slot_of[e.operation]);
+      }
       if (!outcome_.undecided_reason.empty()) return outcome_;
+
+      // No candidate explains this completion. That is a proof only if none was pruned.
       if (frontier_.size() == 0) {
         outcome_.blocked = states_.operations()[e.operation].index;
         outcome_.verdict = pruned_ ? verdict::undecided : verdict::not_linearizable;
@@ -75,6 +88,8 @@ class frontier_pass {
     bool allow_sets;
   };
 
+  /// Adds the operation in slot `s` to each candidate, and forgets the open operations that can no
+  /// longer matter.
   void on_invocation(slot s, std::size_t position) {
     const auto expired = slots_.expired_slots(position);
     next_.clear();
@@ -89,11 +104,15 @@ class frontier_pass {
     std::swap(frontier_, next_);
   }
 
+  /// Replaces the frontier with the candidates in which the operation in slot `s` may complete.
   void on_completion(slot s) {
     next_.clear();
     visited_.clear();
     visited_without_progress_.clear();
     moves_tried_ = 0;
+
+    // A candidate survives as it is if the operation is settled. Further candidates come from
+    // linearizing pending mutations now.
     frontier_.for_each([&](candidate_span old) {
       candidate c{old.begin(), old.end()};
       c[0] = steps_.canonical_state(static_cast<object_states::state>(c[0]));
@@ -101,6 +120,7 @@ class frontier_pass {
       if (settled) next_.add(without_slot(c, s));
       if (!settled || steps_.is_worth_linearizing(c, s)) try_moves(std::move(c), s);
     });
+
     if (next_.size() > beam_width_) {
       next_.keep_best(beam_width_);
       pruned_ = true;
@@ -109,6 +129,7 @@ class frontier_pass {
     std::swap(frontier_, next_);
   }
 
+  /// Returns `c` without the usable bit and the settled bit of `s`, so that the slot can be reused.
   candidate without_slot(candidate c, slot s) const {
     clear_bit(c.data() + 1, s);
     clear_bit(c.data() + 1 + slots_.layout().words(), s);
@@ -131,11 +152,18 @@ class frontier_pass {
     }
   }
 
+  /// Linearizes the mutation `s` in `from`. Adds the result to the next frontier if `target` may
+  /// complete there, and to `stack` if further moves may help.
   void try_move(candidate_span from, slot s, slot target, std::vector<search_node>& stack) {
-    if (beam_width_ != unlimited && ++moves_tried_ > 8 * beam_width_ + 256) {
-      pruned_ = true;
-      return;
+    // A narrow pass also limits the work for each completion.
+    if (beam_width_ != unlimited) {
+      ++moves_tried_;
+      if (moves_tried_ > 8 * beam_width_ + 256) {
+        pruned_ = true;
+        return;
+      }
     }
+
     auto step = steps_.linearize(from, s);
     if (!step) return;
     if (steps_.is_settled(step->next, target)) {
@@ -146,14 +174,20 @@ class frontier_pass {
       if (s == target || by_other) next_.add(without_slot(step->next, target));
       if (s == target || !steps_.is_worth_linearizing(step->next, target)) return;
     }
+
+    // Go deeper only from a new candidate. One that was reached without progress permits fewer
+    // moves, so it is remembered separately, and does not hide a later one with progress.
     if (visited_.covers(step->next)) return;
-    if (!(step->made_progress ? visited_ : visited_without_progress_).add(step->next)) return;
+    auto& visited = step->made_progress ? visited_ : visited_without_progress_;
+    if (!visited.add(step->next)) return;
     stack.push_back({std::move(step->next), step->made_progress});
   }
 
   bool limit_reached() {
     if (!outcome_.undecided_reason.empty()) return true;
-    if (++limit_checks_ % 64 != 0) return false;
+    ++limit_checks_;
+    if (limit_checks_ % steps_per_limit_check != 0) return false;
+
     const auto bytes =
         frontier_.bytes() + next_.bytes() + visited_.bytes() + visited_without_progress_.bytes();
     if (bytes > limits_.memory_bytes)
@@ -185,6 +219,8 @@ frontier_outcome search_frontier(object_states& states, const search_limits& lim
   frontier_outcome outcome;
   for (const auto beam_width : beam_widths) {
     outcome = frontier_pass{states, limits, beam_width}.run();
+
+    // A wider beam helps only if pruning, and not a limit, has left the pass undecided.
     if (outcome.verdict != verdict::undecided || !outcome.undecided_reason.empty()) break;
   }
   return outcome;

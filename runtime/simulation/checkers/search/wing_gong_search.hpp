@@ -39,18 +39,24 @@ class wing_gong_search {
         visited_(subset.size()) {}
 
   search_result run() {
+    constexpr std::size_t steps_per_check = 1024;
     for (const auto index : subset_)
       if (must_be_placed(history_[index])) ++unplaced_count_;
     auto current = intern_state(model_.initial());
     auto cursor = list_.next(entry_list::head);
     while (unplaced_count_ > 0) {
-      if (++steps_ % 1024 == 0 && limit_reached()) return std::move(result_);
+      ++steps_;
+      if (steps_ % steps_per_check == 0 && limit_reached()) return std::move(result_);
+
+      // Try to linearize this operation next. On success, start again at the earliest event.
       if (list_.is_invocation(cursor)) {
         const auto next = place(cursor, current);
         cursor = next ? list_.next(entry_list::head) : list_.next(cursor);
         if (next) current = *next;
         continue;
       }
+
+      // An operation has completed without a place in the order, so undo the last choice.
       record_longest(cursor);
       if (placed_.empty()) return not_linearizable_result();
       current = placed_.back().previous_state;
@@ -104,7 +110,10 @@ class wing_gong_search {
     const auto state_id = intern_state(std::move(*next));
     const auto op_index = list_.operation_of(call);
     visited_.toggle(op_index);
-    if (!visited_.insert(state_id)) return visited_.toggle(op_index), std::nullopt;
+    if (!visited_.insert(state_id)) {
+      visited_.toggle(op_index);
+      return std::nullopt;
+    }
     placed_.push_back({call, current});
     if (must_be_placed(op)) --unplaced_count_;
     list_.lift(call);

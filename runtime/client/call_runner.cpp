@@ -69,7 +69,8 @@ kj::Promise<call_outcome> call_runner::attempt_until_final(node_pool& pool,
 
 kj::Promise<call_outcome> call_runner::after_attempt(node_pool& pool, const cluster_access& access,
                                                      attempt_result ended) {
-  const auto try_again = [this, &pool, &access] { return attempt_until_final(pool, access); };
+  // then() must get this by a move, because KJ would keep only a reference to a variable.
+  auto try_again = [this, &pool, &access] { return attempt_until_final(pool, access); };
   auto& last = ended.outcome;
   if (last.kind == outcome_kind::done || last.kind == outcome_kind::cancelled)
     return std::move(last);
@@ -81,7 +82,7 @@ kj::Promise<call_outcome> call_runner::after_attempt(node_pool& pool, const clus
     const auto on_accepted = std::exchange(on_accepted_, nullptr);
     const auto pause = on_accepted ? 0 * kj::MILLISECONDS : late_reply_poll_pause;
     if (on_accepted) on_accepted();
-    return pool.timer().afterDelay(pause).then(try_again);
+    return pool.timer().afterDelay(pause).then(kj::mv(try_again));
   }
 
   // An open request was executed, so a failure to fetch its reply is no rejection.
@@ -110,7 +111,7 @@ kj::Promise<call_outcome> call_runner::after_attempt(node_pool& pool, const clus
   last_error_ = std::move(last.text);
   const auto delay = pool.retry_delay(failures_);
   ++failures_;
-  return pool.timer().afterDelay(delay).then(try_again);
+  return pool.timer().afterDelay(delay).then(kj::mv(try_again));
 }
 
 kj::Promise<attempt_result> call_runner::attempt_once(node_pool& pool, kj::Duration timeout) {

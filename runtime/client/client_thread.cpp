@@ -230,7 +230,7 @@ void client_thread::start_waiting_calls(node_pool& pool, kj::TaskSet& tasks) {
       ++accepted_count_;
       wake();
     };
-    const auto on_finished = [this, call, &pool, &tasks](call_outcome result) {
+    auto on_finished = [this, call, &pool, &tasks](call_outcome result) {
       const auto finished = std::move(*call);
       running_.erase(call);
       if (finished->is_accepted) --accepted_count_;
@@ -238,7 +238,9 @@ void client_thread::start_waiting_calls(node_pool& pool, kj::TaskSet& tasks) {
       start_waiting_calls(pool, tasks);
     };
     auto& runner = (*call)->runner;
-    tasks.add(runner.run(pool, access_, (*call)->deadline, on_accepted).then(on_finished));
+    auto outcome = runner.run(pool, access_, (*call)->deadline, on_accepted);
+    // Without the move, KJ would keep only a reference to the variable.
+    tasks.add(outcome.then(kj::mv(on_finished)));
   }
 }
 

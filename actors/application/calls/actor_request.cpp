@@ -1,7 +1,6 @@
 #include "actors/application/calls/actor_request.hpp"
 
 #include "runtime/caf/post.hpp"
-#include "runtime/core/records/key_hash.hpp"
 
 #include <exception>
 #include <utility>
@@ -9,13 +8,6 @@
 #include "messages/entity.capnp.h"
 
 namespace understudy {
-
-std::uint64_t hash_of_body(capnp::MessageBuilder& body) {
-  std::uint64_t hash = 0;
-  for (const auto segment : body.getSegmentsForOutput())
-    hash = hash * 31 + key_hash({segment.asChars().begin(), segment.asChars().size()});
-  return hash;
-}
 
 actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
                              time_point deadline, std::uint64_t type,
@@ -27,7 +19,6 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
       type_(type),
       user_(user),
       sender_(sender),
-      body_hash_(hash_of_body(*body)),
       body_{body->getRoot<capnp::AnyPointer>().asReader(), std::move(body)},
       arrived_at_(now) {}
 
@@ -43,7 +34,6 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
   type_ = request.getType();
   user_ = request.getUser();
   sender_ = sender_id{request.getSender()};
-  body_hash_ = request.getBodyHash();
   body_ = {request.getBody(), std::move(opened)};
 }
 

@@ -43,12 +43,6 @@ void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
 /// The body of a request, and the message that contains it.
 using request_body = std::pair<capnp::AnyPointer::Reader, std::shared_ptr<void>>;
 
-/// Returns the value that identifies a request to a plain actor in the crash ledger.
-///
-/// The caller's node hashes the bytes as they were built, which costs far less than a walk of the
-/// message. A copy in a frame may have another layout, so the hash travels with the request.
-std::uint64_t hash_of_body(capnp::MessageBuilder& body);
-
 class actor_request {
  public:
   /// Creates the request of a caller on this node.
@@ -64,10 +58,7 @@ class actor_request {
   std::uint64_t type() const { return type_; }
   /// Returns the request_flow::user of an outside client, or 0 for an actor.
   std::uint32_t user() const { return user_; }
-  /// Returns the work against which a crash in the request's handler `label` counts.
-  running_work work(const char* label) const {
-    return {label, {body_hash_, sender_, work_subject::category::request}};
-  }
+  sender_id sender() const { return sender_; }
   /// Returns the size of the received frame, or 0 for a local call, which outgoing_calls counts.
   std::size_t frame_bytes() const { return frame_bytes_; }
   /// Returns the time at which the caller stops waiting.
@@ -101,7 +92,6 @@ class actor_request {
   std::uint64_t type_;
   std::uint32_t user_;
   sender_id sender_;
-  std::uint64_t body_hash_;
   std::size_t frame_bytes_ = 0;
   request_body body_;
   std::function<void()> on_end_;

@@ -186,9 +186,7 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     out.setIsForAnyNode(pending.spread.has_value());
     out.setActor(pending.to.name);
     out.setType(pending.request.type);
-    if (!has_body) return;
-    out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
-    out.setBodyHash(hash_of_body(*pending.request.body));
+    if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
   };
   auto head = proxy_envelope(node());
   head.may_overtake = has_body && !sent.is_behind_large;  // A question must not pass its request.

@@ -188,7 +188,7 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
   // handler.
   const bool stays_open = handler->has_responder || handler->is_coroutine;
   const auto body = request->start(stays_open ? track_open(request) : nullptr);
-  const auto work = request->work(handler->label);
+  const auto work = running_work::of_request(handler->label, {}, request->sender(), body.first);
   if (const auto parked = check_parked(node(), work))
     return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text});
 

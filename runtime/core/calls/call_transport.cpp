@@ -29,8 +29,10 @@ kj::ArrayPtr<capnp::word> call_body::allocateSegment(unsigned words_min) {
     allocated_words_ = first_segment_.size();
     return {first_segment_.data(), first_segment_.size()};
   }
-  // Each further segment doubles the message, so that their number stays small.
-  const auto words = std::max<std::size_t>(words_min, allocated_words_);
+  // Each further segment doubles the message, so that their number stays small. The limit keeps a
+  // small field behind a very large one from zeroing as much memory again.
+  constexpr std::size_t growth_words_max = (1u << 20) / sizeof(capnp::word);
+  const auto words = std::max<std::size_t>(words_min, std::min(allocated_words_, growth_words_max));
   allocated_words_ += words;
   further_segments_.push_back(std::make_unique<capnp::word[]>(words));
   return {further_segments_.back().get(), words};

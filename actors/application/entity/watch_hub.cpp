@@ -588,7 +588,7 @@ class watch_hub final : public node_actor {
       if (!record.reads.empty()) record.owner->is_watched = true;
     }
 
-    // Callbacks refer to a scheduled record and to a busy entry of `lanes_`, so these stay.
+    // Callbacks refer to a scheduled record and to a busy entry of `groups_`, so these stay.
     std::erase_if(records_, [](const auto& each) {
       return each.second.reads.empty() && !each.second.is_scheduled;
     });

@@ -23,8 +23,7 @@
 ///   reads and notifications in total, so watchers cannot take the CPU from writes. Waits for a
 ///   reply are exempt, because they read only about twice for each call.
 /// - The reads of one user, partition and request type form a *read group*, which runs one batch at
-/// a
-///   time. Groups take turns. After a batch of queries, a group rests for as long as the batch
+///   a time. Groups take turns. After a batch of queries, a group rests for as long as the batch
 ///   took, and longer for large replies, so that expensive queries mostly delay their own group.
 ///
 /// Receives: start_watch and resume_watch (actors/client/subscription.hpp), entities_changed.

@@ -18,8 +18,8 @@ namespace {
 void ask_caf_actor(caf::actor_system& system, const caf::actor_addr& child, caf::message request,
                    caf_host::on_response f) {
   const auto sender = make_callback_actor(system, [f](caf_mail mail) {
+    // The CAF actor may also send other messages to this sender, which are not for `f`.
     if (mail.id.is_response()) f(mail.content);
-    // The ping and the request are sent as requests, so anything else is not for `f`.
   });
   send_mail(caf::actor_cast<caf::strong_actor_ptr>(child),
             {caf::actor_cast<caf::strong_actor_ptr>(sender), caf::make_message_id(1), request});

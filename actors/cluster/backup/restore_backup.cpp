@@ -159,7 +159,8 @@ class restore_run {
     return inspect_partitions();
   }
 
-  /// Like check_cluster(), by the partitions' states. Fails if the cluster has other records.
+  /// Returns true if an earlier attempt has loaded this backup. Fails if the cluster has other
+  /// records.
   result<bool> inspect_partitions() {
     std::optional<partition_name> occupied;
     bool has_loaded = false;

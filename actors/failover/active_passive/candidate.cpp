@@ -228,9 +228,9 @@ class candidate_actor final : public role_base {
 
   void check_eligibility() {
     const auto& selection = view().local.selection;
+    // If the node is ineligible, abandon_candidacy() reports that reason instead.
     if (!view().ineligible_reason().empty() || !selection.selected)
       abandon_candidacy(selection.reason);
-    // An ineligible node's own reason replaces that of the selection.
   }
 
   void become_active() {

@@ -332,7 +332,7 @@ class procedure_step {
   void close_requests() {
     walk(section::request, owner_at(stored_.getSender()), procedure_step_items_max / 32,
          [&](const std::string& name) {
-           // The procedure's name is the id of the request that it spares.
+           // The procedure's field `name` holds the id of the request that it spares.
            const stored_message request{records_.get(section::request, name)};
            if (!request.exists() || !precedes_procedure(*request)) return;
            if (request->getRequest().getId() != stored_.getName())

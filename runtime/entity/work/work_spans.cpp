@@ -12,6 +12,7 @@ namespace understudy::entities {
 namespace {
 
 constexpr std::int64_t span_ns_per_ms = 1'000'000;
+
 /// Returns the span of `work`, without its times and its entity.
 span span_of_ended_work(const ended_work& work, const trace_context& own,
                         const trace_context& parent) {

@@ -27,72 +27,8 @@ namespace {
 
 constexpr duration check_interval = std::chrono::seconds{1};
 
-/// Returns the paths in the data directory that may be the directory of a Raft replica.
-std::vector<std::string> list_possible_replicas(disk& storage) {
-  std::vector<std::string> found;
-  auto services = storage.list("");
-  if (!services) return found;
-  for (const auto& service : *services) {
-    found.push_back(service);
-    if (auto partitions = storage.list(service + "/partitions"))
-      for (const auto& each : *partitions) found.push_back(service + "/partitions/" + each);
-  }
-  return found;
-}
-
-/// Maps each of the `directories` that is readable to the shell patterns of its last copies.
+/// Maps the directory of a replica to the shell patterns of its last copies.
 using last_copies = std::map<std::string, std::vector<std::string>>;
-last_copies find_last_copies(disk& storage, const std::vector<std::string>& directories) {
-  last_copies found;
-  for (const auto& directory : directories)
-    if (const auto all = list_quarantines(storage, directory)) {
-      auto& patterns = found[directory];
-      for (const auto& each : *all)
-        if (each.state == quarantine_state::last_copy) patterns.push_back(each.pattern());
-    }
-  return found;
-}
-
-/// Returns true if no replica in `status` still waits for the data of its group.
-///
-/// Suppose that nodes a and b boot without their volumes, while node c leads the metadata group. If
-/// node a announced its empty directory at once, node c would commit that entry as soon as the
-/// volumes return, and the cluster would refuse the only directories that form a majority.
-bool has_replaced_old_directory(const node_snapshot& status) {
-  const auto is_waiting = [](const frame& replica) {
-    opened_frame opened{replica};
-    const auto vote = read_condition(opened.body<message::ServiceStatus>()).vote;
-    return vote != vote_state::CURRENT && vote != vote_state::BEHIND;
-  };
-  const auto* own = status.cluster->find(status.node);
-  if (own == nullptr) return false;
-  auto replicas = status.services;
-  if (status.metadata) replicas[std::string{metadata_group_name}].emplace(0, *status.metadata);
-  for (const auto& [name, group] : status.cluster->placements) {
-    if (group.is_lease() || std::ranges::count(own->missing_groups, name) > 0) continue;
-    for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
-      if (!is_settled_replica(group.partitions[i], status.node)) continue;
-      // A replica that has not reported yet counts as waiting.
-      if (!replicas[name].contains(i) || is_waiting(replicas[name].at(i))) return false;
-    }
-  }
-  return true;
-}
-
-/// Advances the generation of the directory `id` if the view names it, and returns the new id. The
-/// replicas compact no counter until a view names that id, and so refuses any interim directory.
-std::uint64_t outdate_interim_directory(const node_context& node, std::uint64_t id) {
-  const auto view = node.view();
-  const auto* own = view->find(node.id);
-  // A Raft replica on an interim directory only lacks entries, which costs no value.
-  const bool has_several_writers = std::ranges::any_of(
-      view->placements, [](const auto& each) { return each.second.has_several_writers(); });
-  const bool is_named = id != 0 && own != nullptr && own->directory_id == id;
-  if (!has_several_writers || !is_named) return id;
-  // A node with a full disk must still start.
-  const auto advanced = renew_directory_id(*node.ports.disk, id, id);
-  return advanced ? *advanced : id;
-}
 
 class data_directory_monitor final : public node_actor {
  public:
@@ -242,10 +178,76 @@ class data_directory_monitor final : public node_actor {
     schedule_check();
   }
 
+  /// Returns the paths in the data directory that may be the directory of a Raft replica.
+  static std::vector<std::string> list_possible_replicas(disk& storage) {
+    std::vector<std::string> found;
+    auto services = storage.list("");
+    if (!services) return found;
+    for (const auto& service : *services) {
+      found.push_back(service);
+      if (auto partitions = storage.list(service + "/partitions"))
+        for (const auto& each : *partitions) found.push_back(service + "/partitions/" + each);
+    }
+    return found;
+  }
+
+  /// Returns the last copies in those of the `directories` that are readable.
+  static last_copies find_last_copies(disk& storage, const std::vector<std::string>& directories) {
+    last_copies found;
+    for (const auto& directory : directories)
+      if (const auto all = list_quarantines(storage, directory)) {
+        auto& patterns = found[directory];
+        for (const auto& each : *all)
+          if (each.state == quarantine_state::last_copy) patterns.push_back(each.pattern());
+      }
+    return found;
+  }
+
+  /// Returns true if no replica in `status` still waits for the data of its group.
+  ///
+  /// Suppose that nodes a and b boot without their volumes, while node c leads the metadata group.
+  /// If node a announced its empty directory at once, node c would commit that entry as soon as the
+  /// volumes return, and the cluster would refuse the only directories that form a majority.
+  static bool has_replaced_old_directory(const node_snapshot& status) {
+    const auto is_waiting = [](const frame& replica) {
+      opened_frame opened{replica};
+      const auto vote = read_condition(opened.body<message::ServiceStatus>()).vote;
+      return vote != vote_state::CURRENT && vote != vote_state::BEHIND;
+    };
+    const auto* own = status.cluster->find(status.node);
+    if (own == nullptr) return false;
+    auto replicas = status.services;
+    if (status.metadata) replicas[std::string{metadata_group_name}].emplace(0, *status.metadata);
+    for (const auto& [name, group] : status.cluster->placements) {
+      if (group.is_lease() || std::ranges::count(own->missing_groups, name) > 0) continue;
+      for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
+        if (!is_settled_replica(group.partitions[i], status.node)) continue;
+        // A replica that has not reported yet counts as waiting.
+        if (!replicas[name].contains(i) || is_waiting(replicas[name].at(i))) return false;
+      }
+    }
+    return true;
+  }
+
   std::uint64_t id_ = node().identity->directory_id();  ///< The id on the disk, or 0.
   time_point next_announcement_at_{};
   last_copies last_copies_;  ///< Only the directories that have had a last copy at the last check.
 };
+
+/// Advances the generation of the directory `id` if the view names it, and returns the new id. The
+/// replicas compact no counter until a view names that id, and so refuses any interim directory.
+std::uint64_t outdate_interim_directory(const node_context& node, std::uint64_t id) {
+  const auto view = node.view();
+  const auto* own = view->find(node.id);
+  // A Raft replica on an interim directory only lacks entries, which costs no value.
+  const bool has_several_writers = std::ranges::any_of(
+      view->placements, [](const auto& each) { return each.second.has_several_writers(); });
+  const bool is_named = id != 0 && own != nullptr && own->directory_id == id;
+  if (!has_several_writers || !is_named) return id;
+  // A node with a full disk must still start.
+  const auto advanced = renew_directory_id(*node.ports.disk, id, id);
+  return advanced ? *advanced : id;
+}
 
 }  // namespace
 

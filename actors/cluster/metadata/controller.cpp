@@ -41,57 +41,6 @@ capnp::Data::Reader as_capnp_data(std::string_view bytes) {
   return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
 }
 
-/// Reports the services that still lack the replicas of the nodes that a recovery has removed. No
-/// node of the view is unreachable then, so the verdict would have nothing to complain of.
-void add_missing_replicas(const cluster_view& view, std::vector<finding>& notices) {
-  const auto is_member = [&view](node_id node) { return view.find(node) != nullptr; };
-  for (const auto& [name, group] : view.placements) {
-    const auto is_short = [&, wanted = group.replication_factor](const assignment& row) {
-      const auto count = std::ranges::count_if(row.replicas, is_member);
-      const bool has_lost_replicas = row.recoveries > 0 || count < std::ssize(row.replicas);
-      return std::cmp_less(count, wanted) && has_lost_replicas;
-    };
-    if (group.is_lease() || view.is_dropped(name)) continue;
-    if (std::ranges::any_of(group.partitions, is_short))
-      notices.push_back(findings::replicas_missing(name, group.replication_factor));
-  }
-}
-
-/// Reports a drain or a removal that cannot end. The command has checked that other nodes can take
-/// over, but a recovery may since have removed them.
-void add_blocked_departure(const cluster_view& view, std::vector<finding>& notices) {
-  const auto node = std::ranges::find_if(
-      view.nodes, [](const peer& each) { return each.membership != node_membership::active; });
-  if (node == view.nodes.end()) return;
-  if (const auto problem = successor_problem(view))
-    notices.push_back(
-        findings::departure_blocked({node->name}, problem->cause, problem->next_step));
-}
-
-/// Warns of a service that would lose its majority with one of the cluster's zones.
-void add_zone_with_majority(const cluster_view& view, std::vector<finding>& notices) {
-  if (count_failure_domains(view.nodes).zones < 2) return;
-  for (const auto& [name, group] : view.placements) {
-    if (name == metadata_group_name || view.is_dropped(name)) continue;
-    for (const auto& row : group.partitions) {
-      if (row.is_moving() || row.replicas.size() < 2) continue;
-      std::map<std::string_view, std::size_t> counts;
-      for (const auto each : row.replicas)
-        if (const auto* node = view.find(each)) ++counts[node->zone];
-
-      // The loss of a zone with half of the replicas leaves no majority. One warning is enough.
-      for (const auto& [zone, count] : counts) {
-        if (count <= 1 || 2 * count < row.replicas.size()) continue;
-        const auto holders = zone.empty() ? "the nodes without a zone hold "
-                                          : "zone " + std::string{zone} + " holds ";
-        const auto* share = 2 * count > row.replicas.size() ? "a majority" : "half";
-        notices.push_back(findings::zone_imbalance(holders + share, name));
-        return;
-      }
-    }
-  }
-}
-
 class controller final : public node_actor {
  public:
   controller(caf::actor_config& config, node_ptr context, live_rate move_rate)
@@ -444,6 +393,59 @@ class controller final : public node_actor {
       auto entry = unreachable[i++];
       entry.setNode(absent_node.value);
       entry.setMillis(length_ms);
+    }
+  }
+
+  // -- Notices about the view
+
+  /// Reports the services that still lack the replicas of the nodes that a recovery has removed. No
+  /// node of the view is unreachable then, so the verdict would have nothing to complain of.
+  static void add_missing_replicas(const cluster_view& view, std::vector<finding>& notices) {
+    const auto is_member = [&view](node_id node) { return view.find(node) != nullptr; };
+    for (const auto& [name, group] : view.placements) {
+      const auto is_short = [&, wanted = group.replication_factor](const assignment& row) {
+        const auto count = std::ranges::count_if(row.replicas, is_member);
+        const bool has_lost_replicas = row.recoveries > 0 || count < std::ssize(row.replicas);
+        return std::cmp_less(count, wanted) && has_lost_replicas;
+      };
+      if (group.is_lease() || view.is_dropped(name)) continue;
+      if (std::ranges::any_of(group.partitions, is_short))
+        notices.push_back(findings::replicas_missing(name, group.replication_factor));
+    }
+  }
+
+  /// Reports a drain or a removal that cannot end. The command has checked that other nodes can
+  /// take over, but a recovery may since have removed them.
+  static void add_blocked_departure(const cluster_view& view, std::vector<finding>& notices) {
+    const auto node = std::ranges::find_if(
+        view.nodes, [](const peer& each) { return each.membership != node_membership::active; });
+    if (node == view.nodes.end()) return;
+    if (const auto problem = successor_problem(view))
+      notices.push_back(
+          findings::departure_blocked({node->name}, problem->cause, problem->next_step));
+  }
+
+  /// Warns of a service that would lose its majority with one of the cluster's zones.
+  static void add_zone_with_majority(const cluster_view& view, std::vector<finding>& notices) {
+    if (count_failure_domains(view.nodes).zones < 2) return;
+    for (const auto& [name, group] : view.placements) {
+      if (name == metadata_group_name || view.is_dropped(name)) continue;
+      for (const auto& row : group.partitions) {
+        if (row.is_moving() || row.replicas.size() < 2) continue;
+        std::map<std::string_view, std::size_t> counts;
+        for (const auto each : row.replicas)
+          if (const auto* node = view.find(each)) ++counts[node->zone];
+
+        // The loss of a zone with half of the replicas leaves no majority. One warning is enough.
+        for (const auto& [zone, count] : counts) {
+          if (count <= 1 || 2 * count < row.replicas.size()) continue;
+          const auto holders = zone.empty() ? "the nodes without a zone hold "
+                                            : "zone " + std::string{zone} + " holds ";
+          const auto* share = 2 * count > row.replicas.size() ? "a majority" : "half";
+          notices.push_back(findings::zone_imbalance(holders + share, name));
+          return;
+        }
+      }
     }
   }
 

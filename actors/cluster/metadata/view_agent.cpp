@@ -40,25 +40,6 @@ constexpr duration view_poll_interval = std::chrono::milliseconds{10};
 /// The file has the format of a view, for the sake of its checksum.
 constexpr auto pending_versions_file = "pending-versions";
 
-/// Returns no versions if the file is missing or damaged.
-std::vector<program_schemas> load_pending_versions(disk& storage) {
-  const auto stored = load_view(storage, pending_versions_file);
-  if (!stored) return {};
-  auto versions = decode_catalog((*stored).schemas.get());
-  if (!versions) return {};
-  return std::move(*versions);
-}
-
-/// Only warns of a failure, because a node with a full disk must still start.
-void store_pending_versions(const node_context& node,
-                            const std::vector<program_schemas>& versions) {
-  const auto stored = store_view(
-      *node.ports.disk, {.schemas = shared_bytes{encode_catalog(versions)}}, pending_versions_file);
-  if (!stored)
-    node.ports.log->write(severity::warning, "version_not_stored",
-                          {{"reason", stored.error().text}});
-}
-
 status remove_pending_versions(disk& storage) {
   const auto removed = storage.remove(pending_versions_file);
   return removed ? storage.sync_directory("") : removed;
@@ -505,6 +486,25 @@ class view_agent final : public node_actor {
   caf::actor controller_;
   understudy::epoch controller_epoch_;
 };
+
+/// Returns no versions if the file is missing or damaged.
+std::vector<program_schemas> load_pending_versions(disk& storage) {
+  const auto stored = load_view(storage, pending_versions_file);
+  if (!stored) return {};
+  auto versions = decode_catalog((*stored).schemas.get());
+  if (!versions) return {};
+  return std::move(*versions);
+}
+
+/// Only warns of a failure, because a node with a full disk must still start.
+void store_pending_versions(const node_context& node,
+                            const std::vector<program_schemas>& versions) {
+  const auto stored = store_view(
+      *node.ports.disk, {.schemas = shared_bytes{encode_catalog(versions)}}, pending_versions_file);
+  if (!stored)
+    node.ports.log->write(severity::warning, "version_not_stored",
+                          {{"reason", stored.error().text}});
+}
 
 }  // namespace
 

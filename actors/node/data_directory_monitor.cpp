@@ -75,13 +75,22 @@ class data_directory_monitor final : public node_actor {
     const auto* own = view->find(node().id);
 
     // The id depends on the one that a committed view names.
-    if (view->generation() == 0 || own == nullptr) return repeat();
+    if (view->generation() == 0 || own == nullptr) {
+      repeat();
+      return;
+    }
 
     // The view names the stored id, which is now final.
-    if (id_ != 0 && own->directory_id == id_) return node().identity->set_directory_id(id_);
+    if (id_ != 0 && own->directory_id == id_) {
+      node().identity->set_directory_id(id_);
+      return;
+    }
 
     // The stored id is ahead, and waits for announce_id().
-    if (directory_generation(id_) > directory_generation(own->directory_id)) return repeat();
+    if (directory_generation(id_) > directory_generation(own->directory_id)) {
+      repeat();
+      return;
+    }
 
     // Otherwise, store an id of a later generation than the named one.
     run_on_lane(

@@ -36,6 +36,7 @@ failure read_rejection(message::ClusterCommandReply::Reader reply) {
 void send_cluster_command(const node_context& node,
                           const std::function<void(message::ClusterCommand::Builder)>& fill,
                           command_callback on_reply) {
+  // If no view agent runs, the command is destroyed, and so reports `unreachable`.
   auto command = std::make_shared<pending_command>(std::move(on_reply));
   fill(command->message().initRoot<message::ClusterCommand>());
   post(node.registry->find(view_agent_key()), std::move(command));
@@ -46,7 +47,9 @@ pending_command::~pending_command() {
 }
 
 void pending_command::finish(result<message::ClusterCommandReply::Reader> reply) {
-  if (const auto callback = std::exchange(on_reply_, nullptr)) callback(std::move(reply));
+  // Taking the callback ensures that it runs only once, even if the destructor follows.
+  const auto callback = std::exchange(on_reply_, nullptr);
+  if (callback) callback(std::move(reply));
 }
 
 }  // namespace understudy

@@ -33,7 +33,10 @@ caf::error node_actor::on_exception(const std::exception_ptr& thrown) {
 
 void node_actor::after_poll(std::function<void()> f) {
   // A simulation has no sockets to poll, so use the shortest possible timer.
-  if (node_->ports.loop == nullptr) return after(duration{1}, std::move(f));
+  if (node_->ports.loop == nullptr) {
+    after(duration{1}, std::move(f));
+    return;
+  }
   post_after_poll(*node_->ports.loop, handle(), task{[this, f = std::move(f)] { defer(f); }});
 }
 
@@ -43,7 +46,10 @@ void node_actor::fail(std::string reason) {
 
 void node_actor::set_stop_handler(std::function<void()> f) {
   set_exit_handler([this, f = std::move(f)](const caf::exit_msg& exit) {
-    if (exit.reason == caf::exit_reason::kill) return quit(exit.reason);
+    if (exit.reason == caf::exit_reason::kill) {
+      quit(exit.reason);
+      return;
+    }
     if (stopping_) return;
     stopping_ = true;
     intercept([&] { f(); });

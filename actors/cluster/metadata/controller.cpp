@@ -137,8 +137,10 @@ class controller final : public node_actor {
   void add_command(const frame& request, const understudy::sender& from) {
     // A sender repeats its command until it has a reply. A repeat must not be applied again.
     const auto is_same = [&](const command& each) { return each.from == from.reply_address(); };
-    if (const auto known = std::ranges::find_if(finished_, is_same); known != finished_.end())
-      return reply(*known);
+    if (const auto known = std::ranges::find_if(finished_, is_same); known != finished_.end()) {
+      reply(*known);
+      return;
+    }
     if (std::ranges::any_of(waiting_, is_same) || std::ranges::any_of(applied_, is_same)) return;
 
     // A command that is dropped here arrives again with the next repeat.
@@ -183,11 +185,16 @@ class controller final : public node_actor {
 
   void step() {
     if (on_outcome_) return;  // The outcome of the pending request starts the next step.
-    if (!state_) return load();
+    if (!state_) {
+      load();
+      return;
+    }
 
     // The local view is ahead of the metadata group after `init` and after a forced recovery.
-    if (const auto local = node().view(); local->version > state_->view.version)
-      return commit({*local, state_->authority, state_->join_attempts});
+    if (const auto local = node().view(); local->version > state_->view.version) {
+      commit({*local, state_->authority, state_->join_attempts});
+      return;
+    }
     if (awaited_rooms_ > 0) return;
 
     // The rules stamp what they change with the view's version, so the version advances first.
@@ -208,7 +215,10 @@ class controller final : public node_actor {
 
     // Compare without the new version: a step that changes nothing commits nothing.
     --next.view.version;
-    if (next == *state_) return finish_step();
+    if (next == *state_) {
+      finish_step();
+      return;
+    }
     ++next.view.version;
     commit(std::move(next));
   }
@@ -309,7 +319,10 @@ class controller final : public node_actor {
       }
     };
     submit<message::WriteMetadata>(fill, [this, next](const outcome& written) {
-      if (written.kind == outcome_kind::done) return on_committed(next);
+      if (written.kind == outcome_kind::done) {
+        on_committed(next);
+        return;
+      }
       // The write may or may not have happened. The senders repeat their commands.
       state_.reset();
       applied_.clear();
@@ -376,7 +389,10 @@ class controller final : public node_actor {
   void reply(const command& finished) {
     if (!state_) return;
     (void)send_frame<message::ClusterCommandReply>(finished.from, {}, [&](auto out) {
-      if (!finished.outcome) return write_rejection(finished.outcome.error(), out);
+      if (!finished.outcome) {
+        write_rejection(finished.outcome.error(), out);
+        return;
+      }
       out.setText((*finished.outcome).text);
       describe(out);
     });

@@ -94,7 +94,10 @@ class founder final : public node_actor {
 
   void tick() {
     // The ticks end with the first view.
-    if (!is_waiting()) return finish_waiting();
+    if (!is_waiting()) {
+      finish_waiting();
+      return;
+    }
 
     // Any message may be lost, so each tick repeats those of the current phase.
     if (is_founding())
@@ -107,7 +110,10 @@ class founder final : public node_actor {
   }
 
   void report_waiting() {
-    if (!is_waiting()) return node().notices->replace(name(), {});
+    if (!is_waiting()) {
+      node().notices->replace(name(), {});
+      return;
+    }
     const auto waiting = findings::not_initialized({node().name}, find_obstacle());
     node().notices->replace(name(), {waiting});
 
@@ -120,7 +126,10 @@ class founder final : public node_actor {
   // -- The node that has received the command
 
   void add_command(const init_command& command) {
-    if (!is_waiting()) return finish(command, false);
+    if (!is_waiting()) {
+      finish(command, /*is_new=*/false);
+      return;
+    }
     commands_.push_back({command.on_done, now() + node().timing.request_timeout});
     repeat_commands();
   }
@@ -171,11 +180,17 @@ class founder final : public node_actor {
   void finish(const init_command& command, bool is_new) const {
     const auto text = "the cluster " + node().cluster +
                       (is_new ? " has been created" : " exists already; nothing was changed");
-    if (node().view()->version > first_view_version(1)) return command.on_done(text);
+    if (node().view()->version > first_view_version(1)) {
+      command.on_done(text);
+      return;
+    }
     send_cluster_command(
         node(), [](auto out) { out.setDescribe(); },
         [command, text](const auto& reply) {
-          if (reply) return command.on_done(text);
+          if (reply) {
+            command.on_done(text);
+            return;
+          }
           command.on_done(failure{errc::unreachable, "the cluster may be incomplete: " +
                                                          reply.error().text + "; repeat init"});
         });
@@ -188,7 +203,10 @@ class founder final : public node_actor {
     const auto left =
         std::min(std::chrono::milliseconds{request.getMillis()}, node().timing.heartbeat_timeout);
     requested_until_ = std::max(requested_until_, now() + left);
-    if (!was_requested && is_founding()) return poll();
+    if (!was_requested && is_founding()) {
+      poll();
+      return;
+    }
 
     // Tell the sender why its command still waits.
     std::string obstacle;
@@ -225,7 +243,8 @@ class founder final : public node_actor {
     // All nodes have agreed to the poll: choose the id, and ask them to prepare.
     if (attempt_.id.is_none()) {
       attempt_.id = choose_cluster_id(attempt_.votes, {node().ports.random->next() | 1});
-      return poll();
+      poll();
+      return;
     }
 
     // All nodes have prepared: commit, by handing the first view to the local view agent.
@@ -268,8 +287,14 @@ class founder final : public node_actor {
     };
 
     // A refusal, a poll and a repeated prepare request need no write to the disk.
-    if (!allowed) return reply(allowed, proposed_id);
-    if (wanted.is_none() || wanted == proposed_id) return reply(understudy::done{}, proposed_id);
+    if (!allowed) {
+      reply(allowed, proposed_id);
+      return;
+    }
+    if (wanted.is_none() || wanted == proposed_id) {
+      reply(understudy::done{}, proposed_id);
+      return;
+    }
 
     // A new proposal must be durable before the vote. The initiator repeats its request, so one
     // that arrives during the write can be ignored.
@@ -282,7 +307,10 @@ class founder final : public node_actor {
          next = directory_origin{wanted, names_}] { return store_origin(*disk, *identity, next); },
         [this, reply, wanted](const status& stored) {
           is_storing_ = false;
-          if (stored) return reply(stored, wanted);
+          if (stored) {
+            reply(stored, wanted);
+            return;
+          }
           const auto& [code, cause] = stored.error();
           reply(failure{code, node().name + " cannot store the cluster id: " + cause}, wanted);
         });

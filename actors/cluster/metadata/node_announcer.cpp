@@ -71,7 +71,10 @@ class node_announcer final : public node_actor {
     // Only a member of an existing cluster has something to announce.
     if (view->is_provisional || known == nullptr) return;
     // A node that a test has configured without a file has only its groups to announce.
-    if (!node().access.settings) return add_groups(*view);
+    if (!node().access.settings) {
+      add_groups(*view);
+      return;
+    }
 
     // Only one command is pending at a time, so the order of these steps is their priority.
     announce_node(*view, *known);
@@ -176,7 +179,10 @@ class node_announcer final : public node_actor {
     const auto pending = stored.pending_in(view);
     audit_repair(users_repair_action_, stored.users, view.users, describe_users_change);
     audit_repair(settings_repair_action_, stored.settings, view.settings, describe_settings_change);
-    if (pending.is_empty()) return finish_repair(view);
+    if (pending.is_empty()) {
+      finish_repair(view);
+      return;
+    }
     // The users go first and alone, so that refused settings cannot lock the operator out.
     const bool is_users = !pending.users.text.empty();
     send(
@@ -224,8 +230,10 @@ class node_announcer final : public node_actor {
     run_on_lane(
         lane::bulk, [disk = node().ports.disk] { return disk->remove(repair_file); },
         [this](const status& removed) {
-          if (removed && node().access.settings->start_again)
-            return node().access.settings->start_again();
+          if (removed && node().access.settings->start_again) {
+            node().access.settings->start_again();
+            return;
+          }
           report(
               "still uses the refused repair; stop the node, delete any file `repair` in its data "
               "directory, and start it");
@@ -249,22 +257,29 @@ class node_announcer final : public node_actor {
 
   void apply_file(node_settings& settings, const cluster_view& view, const peer& known) {
     const auto& file = *settings.file_to_apply;
-    if (!file) return refuse_file(file.error().text);
+    if (!file) {
+      refuse_file(file.error().text);
+      return;
+    }
     if (is_restarting_) return;
     const auto facts = facts_about(*file, view, known);
     const auto step = next_file_step(facts);
-    if (step == file_step::commit || step == file_step::record)
-      return submit_file(settings, view, step);
+    if (step == file_step::commit || step == file_step::record) {
+      submit_file(settings, view, step);
+      return;
+    }
 
     // The view has recorded the file.
     const bool was_unready = std::exchange(settings.is_file_pending, false);
     audit(std::exchange(file_action_, {}), audit_record::outcome::ok);
 
     // A node that was not ready serves nobody, so it need not wait for its turn to restart.
-    if (step != file_step::restart)
+    if (step != file_step::restart) {
       restart_wanted_since_.reset();
-    else if (was_unready || has_turn_to_restart(view))
-      return start_again(settings);
+    } else if (was_unready || has_turn_to_restart(view)) {
+      start_again(settings);
+      return;
+    }
     node().notices->replace("file", find_unwanted_settings(facts, view));
   }
 
@@ -335,7 +350,10 @@ class node_announcer final : public node_actor {
       }
       // Check locally first, so that the cluster never sees a file that this node could not run.
       const auto valid = settings.check(basis, next, /*allows_new_tables=*/false);
-      if (!valid) return refuse_file(valid.error().text);
+      if (!valid) {
+        refuse_file(valid.error().text);
+        return;
+      }
     }
     const auto fill = [&](message::ClusterCommand::Builder command) {
       auto shared = command.initUpdateShared();
@@ -428,7 +446,10 @@ class node_announcer final : public node_actor {
     // A new authority or new settings call for a renewal at once.
     const bool is_due = is_old && now() >= next_renewal_at_;
     if (basis == certificate_basis_ && !is_due) return;
-    if (!signing_request_) return load_signing_request();
+    if (!signing_request_) {
+      load_signing_request();
+      return;
+    }
     const auto hosts = node_certificate_names(node().access.settings->current()->parsed, local_);
     const auto fill = [&](message::ClusterCommand::Builder command) {
       auto renewal = command.initRenewCertificate();
@@ -439,7 +460,10 @@ class node_announcer final : public node_actor {
     send("certificate " + basis, fill, [this, basis, hosts](const result<std::string>& reply) {
       certificate_basis_ = basis;
       next_renewal_at_ = now() + std::chrono::hours{1};
-      if (!reply) return report("cannot renew its certificate: " + reply.error().text);
+      if (!reply) {
+        report("cannot renew its certificate: " + reply.error().text);
+        return;
+      }
       install_certificate(*reply, hosts);
     });
   }
@@ -454,7 +478,10 @@ class node_announcer final : public node_actor {
           return key ? make_signing_request(*key) : key.error();
         },
         [this](const result<std::string>& request) {
-          if (!request) return report("cannot renew its certificate: " + request.error().text);
+          if (!request) {
+            report("cannot renew its certificate: " + request.error().text);
+            return;
+          }
           signing_request_ = *request;
           check();
         });

@@ -171,13 +171,17 @@ class view_agent final : public node_actor {
     if (view.version <= std::max(received_version_, own->version)) return;
     // The view is not stored, because it could make the node delete replicas.
     if (names_newer_directory(view, node().id, node().identity->directory_id()) &&
-        !is_replaced_in(view, *own, node().id))
-      return stop_as_former_member(node(), exclusion::directory);
+        !is_replaced_in(view, *own, node().id)) {
+      stop_as_former_member(node(), exclusion::directory);
+      return;
+    }
     received_version_ = view.version;
     // A full disk must not delay the removal of a user, so the settings do not wait for the file.
     if (node().access.settings) node().access.settings->follow(view);
-    if (view.find(node().id) != nullptr && !is_replaced_in(view, *own, node().id))
-      return store(std::make_shared<const cluster_view>(std::move(view)));
+    if (view.find(node().id) != nullptr && !is_replaced_in(view, *own, node().id)) {
+      store(std::make_shared<const cluster_view>(std::move(view)));
+      return;
+    }
     // A node with a provisional view has never been a member, and must join with `run --join`.
     if (!own->is_provisional) stop_as_former_member(node());
   }
@@ -237,7 +241,10 @@ class view_agent final : public node_actor {
 
   void poll_versions(const await_view& wait, time_point deadline) {
     const auto behind = node().views->nodes_behind(wait.version, node().id);
-    if (behind.empty() || now() >= deadline) return wait.on_done(behind);
+    if (behind.empty() || now() >= deadline) {
+      wait.on_done(behind);
+      return;
+    }
     after(view_poll_interval, [this, wait, deadline] { poll_versions(wait, deadline); });
   }
 
@@ -286,7 +293,8 @@ class view_agent final : public node_actor {
         auto next = *view;
         ++next.version;
         next.placements.find(metadata_group_name)->second.partitions.front() = std::move(*thawed);
-        return accept_view(std::move(next));
+        accept_view(std::move(next));
+        return;
       }
     }
   }
@@ -400,8 +408,10 @@ class view_agent final : public node_actor {
   /// Asks this node's own agent, which may run the controller, and repeats the request to all
   /// members of the metadata group until the controller replies.
   void submit(const std::shared_ptr<pending_command>& command) {
-    if (pending_asks() >= agent_commands_max)
-      return command->finish(failure{errc::overloaded, "too many cluster commands are waiting"});
+    if (pending_asks() >= agent_commands_max) {
+      command->finish(failure{errc::overloaded, "too many cluster commands are waiting"});
+      return;
+    }
     const auto body = command->message().getRoot<message::ClusterCommand>().asReader();
     const auto request = ask<message::ControllerRequest, message::ClusterCommandReply>(
         {node().id, key()}, node().timing.request_timeout, [&](auto out) { out.setCommand(body); },
@@ -411,10 +421,13 @@ class view_agent final : public node_actor {
             node().observed->failures.record_failure(std::string{metadata_group_name},
                                                      "the cluster command has timed out", false,
                                                      now());
-            return command->finish(failure{errc::unreachable, describe_missing_controller()});
+            command->finish(failure{errc::unreachable, describe_missing_controller()});
+            return;
           }
-          if ((*reply).body.getRejection().size() > 0)
-            return command->finish(read_rejection((*reply).body));
+          if ((*reply).body.getRejection().size() > 0) {
+            command->finish(read_rejection((*reply).body));
+            return;
+          }
           command->finish((*reply).body);
         });
 
@@ -433,8 +446,10 @@ class view_agent final : public node_actor {
   void repeat(const frame& request, const std::weak_ptr<pending_command>& command, node_id driver,
               std::optional<std::uint64_t> withdrawals) {
     if (command.expired()) return;
-    if (withdrawals && *withdrawals != node().access.users->withdrawal_count())
-      return command.lock()->finish(failure{errc::unreachable, rights_withdrawn_text});
+    if (withdrawals && *withdrawals != node().access.users->withdrawal_count()) {
+      command.lock()->finish(failure{errc::unreachable, rights_withdrawn_text});
+      return;
+    }
     if (driver.is_none())
       send_to_metadata_group(request);
     else

@@ -170,7 +170,10 @@ class embedded_transport::host final : public node_actor {
     std::unique_lock lock{transport_->mutex_};
     transport_->host_ = nullptr;
     lock.unlock();
-    if (running_ == 0) return quit();
+    if (running_ == 0) {
+      quit();
+      return;
+    }
     after(embedded_drain_timeout, [this] { quit(); });
   }
 

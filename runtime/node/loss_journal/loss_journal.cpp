@@ -99,7 +99,10 @@ void loss_journal::add(std::vector<loss> losses,
     self.complete_appends(dependencies.back());
     self.notify_changed();
     for (const auto& each : dependencies)
-      if (!each->outcome) return callback(each->outcome.error());
+      if (!each->outcome) {
+        callback(each->outcome.error());
+        return;
+      }
     callback(losses);
   });
 }
@@ -266,7 +269,10 @@ void loss_journal::write_updates() {
   for (const auto& update : pending_updates_) item->entries.push_back(encode(update));
   submit(item, [item](loss_journal& self) {
     self.writing_updates_ = false;
-    if (!item->outcome) return self.schedule_update_retry();
+    if (!item->outcome) {
+      self.schedule_update_retry();
+      return;
+    }
     self.update_backoff_ = duration{0};
     // Further updates may have arrived behind those that were written.
     self.pending_updates_.erase(

@@ -104,7 +104,10 @@ void accepted_socket::enqueue(std::string bytes, std::size_t sent) {
   queue_memory_ += queue_memory_of(queue_.back());
 
   // Far beyond the limit, the client is cut off without waiting for count_second().
-  if (unsent_bytes_ > 4 * server_.options_.output_bytes_max) return abort(slow_reader_reason);
+  if (unsent_bytes_ > 4 * server_.options_.output_bytes_max) {
+    abort(slow_reader_reason);
+    return;
+  }
   server_.account(*this);
 }
 
@@ -113,7 +116,10 @@ void accepted_socket::flush_queue() {
   while (!queue_.empty()) {
     const auto rest = std::string_view{queue_.front()}.substr(queue_offset_);
     const auto sent = stream_->write(rest);
-    if (!sent) return break_output();
+    if (!sent) {
+      break_output();
+      return;
+    }
     if (*sent > 0) has_progressed_ = true;
     unsent_bytes_ -= *sent;
     queue_offset_ += *sent;

@@ -76,10 +76,14 @@ void socket_server::accept(std::unique_ptr<byte_stream> stream) {
   if (!rules.make_room) {
     auto acquired =
         host_shares_.acquire(client_address_of(stream->peer), user_role::operate, share_max());
-    if (!acquired) return refuse(*stream);
+    if (!acquired) {
+      refuse(*stream);
+      return;
+    }
     share = std::move(*acquired);
   } else if (!rules.make_room()) {
-    return refuse(*stream);
+    refuse(*stream);
+    return;
   }
   const auto socket = std::make_shared<accepted_socket>(*this, ++last_id_, std::move(stream));
   if (share) socket->user = *share;

@@ -395,7 +395,10 @@ class planning_round {
   }
 
   void repair(planned_group& group, std::uint32_t partition) {
-    if (!group.placement.follows.empty()) return follow_service(group, partition);
+    if (!group.placement.follows.empty()) {
+      follow_service(group, partition);
+      return;
+    }
     vacate_first(group, partition, [](const node_facts& node) { return node.is_lost; });
   }
 
@@ -427,8 +430,10 @@ class planning_round {
     const auto* service = view_.find_assignment(group.placement.follows, 0);
     if (service != nullptr && service->is_moving()) return;
     const auto holders = address_holders(view_, group.placement.follows);
-    if (holders.empty())
-      return explain(group, partition, "has no replica on a node that can hold its addresses");
+    if (holders.empty()) {
+      explain(group, partition, "has no replica on a node that can hold its addresses");
+      return;
+    }
 
     // Add a holder that the group lacks, and remove a node that is no holder, preferably an absent
     // one.

@@ -14,6 +14,7 @@ namespace {
 constexpr std::size_t listed_moves_max = 1000;
 constexpr std::size_t controller_text_bytes_max = 500;
 
+/// Returns a bounded copy of a text that another node has sent.
 std::string controller_text(capnp::Text::Reader text) {
   return {text.begin(), std::min(text.size(), controller_text_bytes_max)};
 }
@@ -25,9 +26,22 @@ struct node_usage {
   bool is_replaceable = false;  ///< True if another node could take over a replica of a service.
 };
 
+const char* membership_text(const peer& node, const node_usage& usage) {
+  if (node.membership == node_membership::active) return "active";
+  if (node.membership == node_membership::leaving) return "leaving";
+  return usage.is_needed ? "draining" : "drained";
+}
+
+const char* move_step_text(const assignment& row) {
+  if (row.step == move_step::copying) return "copying";
+  if (row.step == move_step::frozen) return "recovering";
+  return row.is_moving() ? "switching" : "handing over";
+}
+
 /// Returns the note about zones whose sizes prevent an even load, or an empty string. The planner
 /// puts the replicas of a partition into as many zones as possible, whatever the zones' sizes.
 std::string uneven_zones_note(const cluster_view& view) {
+  // Add up the weights of the active nodes in each zone.
   std::map<std::string, std::uint64_t> weights;
   std::uint64_t total = 0;
   for (const auto& each : view.nodes) {
@@ -38,11 +52,16 @@ std::string uneven_zones_note(const cluster_view& view) {
   if (weights.size() < 2) return {};
   const auto [smallest, largest] =
       std::ranges::minmax_element(weights, {}, [](const auto& each) { return each.second; });
+
+  // A group without replication, or with a replica on every node, is not placed by zones.
   for (const auto& [name, group] : view.placements) {
     const std::uint64_t factor = group.replication_factor;
     if (factor < 2 || factor >= view.nodes.size() || view.is_dropped(name)) continue;
-    if ((weights.size() <= factor && smallest->second * factor < total) ||
-        (weights.size() >= factor && largest->second * factor > total))
+
+    // With one replica per zone, each zone stores 1/factor of the data, whatever its weight.
+    const bool has_overloaded_zone = weights.size() <= factor && smallest->second * factor < total;
+    const bool has_underused_zone = weights.size() >= factor && largest->second * factor > total;
+    if (has_overloaded_zone || has_underused_zone)
       return fmt::format(
           "zone {0} is smaller than zone {1}, so the nodes of {0} store more replicas "
           "than the nodes of {1}; add nodes to {0} for an even load",
@@ -62,10 +81,14 @@ std::string missing_group_note(const cluster_view& view, const std::string& name
     if (std::ranges::any_of(group.partitions, involves_node)) storing.push_back(node.name);
   }
   if (lacking.empty()) return {};
+
+  // Some active node still runs the group, so an upgrade is under way.
   if (!view.is_dropped(name))
     return fmt::format(
         "\"{}\" does not run on {}, so its moves may wait; finish the upgrade or roll it back",
         name, join_names(lacking));
+
+  // The group is dropped, which matters only if its records remain somewhere.
   if (group.is_lease() || storing.empty()) return {};
   return fmt::format(
       "no active node runs \"{}\" any more; its records stay on {}, and a drain does not move them",
@@ -79,6 +102,7 @@ std::vector<std::string> notes_about(const cluster_view& view) {
   return notes;
 }
 
+/// Writes one message::NodeList. The constructor finds the moves and what depends on each node.
 class node_list_writer {
  public:
   node_list_writer(const cluster_view& view, const cluster_health& health,
@@ -87,17 +111,19 @@ class node_list_writer {
     for (const auto& [name, group] : view.placements) {
       if (view.is_dropped(name)) continue;
       const bool is_service = !group.is_lease() && name != metadata_group_name;
+      // Without a second replica or a spare node, a lost replica cannot be rebuilt elsewhere.
+      const bool can_rebuild = is_service && group.replication_factor > 1 &&
+                               group.replication_factor < view.nodes.size();
       for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
         const auto& row = group.partitions[i];
-        if ((row.is_moving() || !row.retiring.empty()) && moving_.size() < listed_moves_max)
-          moving_.emplace_back(name, i);
+        // For an operator, a move lasts until the old replica has handed over.
+        const bool has_move = row.is_moving() || !row.retiring.empty();
+        if (has_move && moving_.size() < listed_moves_max) moving_.emplace_back(name, i);
         for (const auto node : row.involved_nodes()) {
           auto& usage = usage_[node];
           usage.is_needed = true;
-          usage.replicas += is_service ? 1 : 0;
-          usage.is_replaceable |= is_service && row.has_replica(node) &&
-                                  group.replication_factor > 1 &&
-                                  group.replication_factor < view.nodes.size();
+          if (is_service) ++usage.replicas;
+          if (can_rebuild && row.has_replica(node)) usage.is_replaceable = true;
         }
       }
     }
@@ -117,6 +143,7 @@ class node_list_writer {
   }
 
  private:
+  /// Returns why joins and moves wait, or an empty string if they do not.
   std::string pause_reason() const {
     const auto& group = health_.metadata;
     if (group.replicas == 0) return {};
@@ -151,10 +178,7 @@ class node_list_writer {
     const auto& usage = usage_[node.id];
     out.setName(node.name);
     out.setState(name_of(presence_of(node)));
-    out.setMembership(node.membership == node_membership::active    ? "active"
-                      : node.membership == node_membership::leaving ? "leaving"
-                      : usage.is_needed                             ? "draining"
-                                                                    : "drained");
+    out.setMembership(membership_text(node, usage));
     out.setZone(node.zone);
     out.setHost(node.host);
     out.setWeight(node.weight);
@@ -165,6 +189,8 @@ class node_list_writer {
     const auto* group = view_.find_assignment(metadata_group_name, 0);
     out.setInMetadataGroup(group != nullptr && group->involves(node.id));
     out.setWitness(node.is_witness);
+
+    // For an absent node, count down to the rebuild of its replicas. -1 means that none is due.
     out.setRebuildInMillis(-1);
     if (controller_ == nullptr || !usage.is_replaceable ||
         node.membership != node_membership::active)
@@ -191,6 +217,9 @@ class node_list_writer {
   std::vector<node_id> required_nodes(const assignment& row) const {
     if (!row.is_moving()) return row.retiring;
     if (row.step == move_step::frozen) return row.replicas;
+
+    // Without a majority of the previous replicas, the move waits for them. Otherwise, it can wait
+    // only for the new ones.
     const auto is_absent = [this](node_id each) { return !names_of({each}, true).empty(); };
     const bool lacks_majority =
         2 * std::ranges::count_if(row.previous, is_absent) >= std::ssize(row.previous);
@@ -200,12 +229,21 @@ class node_list_writer {
   /// Names a node of `row` that reports an obstacle and lacks the assignment, or returns an empty
   /// string.
   std::string view_obstacle(const assignment& row) const {
-    for (const auto& node : health_.nodes)
-      if (node.status && node.status->getViewVersion() < row.version &&
-          row.involves(node_id_of(node.name)))
-        for (const auto each : node.status->getNotices())
-          if (!each.getIsWarning()) return controller_text(each.getReason());
+    for (const auto& node : health_.nodes) {
+      const bool has_older_view = node.status && node.status->getViewVersion() < row.version;
+      if (!has_older_view || !row.involves(node_id_of(node.name))) continue;
+      for (const auto each : node.status->getNotices())
+        if (!each.getIsWarning()) return controller_text(each.getReason());
+    }
     return {};
+  }
+
+  /// Returns what the move of `row` waits for, as far as the view and the nodes' reports show it.
+  std::string move_obstacle(const assignment& row) const {
+    const auto missing = names_of(required_nodes(row), /*only_unreachable=*/true);
+    if (!missing.empty()) return "the return of " + missing;
+    if (view_.are_moves_paused) return "nodes resume";
+    return view_obstacle(row);
   }
 
   void write_move(message::NodeList::Move::Builder out, const std::string& group,
@@ -215,23 +253,19 @@ class node_list_writer {
     out.setPartition(partition);
     out.setFrom(names_of(row.is_moving() ? std::vector{row.leaving} : row.retiring));
     out.setTo(names_of(row.joining));
-    out.setStep(row.step == move_step::copying  ? "copying"
-                : row.step == move_step::frozen ? "recovering"
-                : row.is_moving()               ? "switching"
-                                                : "handing over");
-    const auto missing = names_of(required_nodes(row), true);
-    const auto obstacle = !missing.empty()         ? "the return of " + missing
-                          : view_.are_moves_paused ? "nodes resume"
-                                                   : view_obstacle(row);
+    out.setStep(move_step_text(row));
+    const auto obstacle = move_obstacle(row);
     out.setWaitsFor(obstacle);
     const bool has_copied =
         view_.placements.at(group).has_several_writers() && row.step != move_step::copying;
     out.setPercent(has_copied ? 100 : 0);
+
+    // The controller knows the progress. Its report counts only for this very step of the move.
     if (controller_ == nullptr) return;
     for (const auto& each : controller_->moves) {
-      if (each.partition != partition || each.assignment_version != row.version ||
-          each.group != group)
-        continue;
+      const bool is_about_step = each.partition == partition &&
+                                 each.assignment_version == row.version && each.group == group;
+      if (!is_about_step) continue;
       out.setPercent(each.is_done ? 100 : std::max(out.getPercent(), each.percent));
       if (obstacle.empty() && !each.detail.empty()) out.setWaitsFor(each.detail);
     }

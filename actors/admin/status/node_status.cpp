@@ -32,16 +32,21 @@ std::string dial_error_of(const node_context& node, node_id other) {
   return node.ports.network ? node.ports.network->dial_error(other) : std::string{};
 }
 
+/// Writes what this node knows about the node `subject`, which may be this node itself.
 void fill_peer(message::NodeStatus::Peer::Builder out, const node_snapshot& view,
                const peer& subject, const node_context& context) {
-  const bool self = subject.id == context.id;
+  // These values stay unless the heartbeat monitor knows better. -1 means no contact so far.
+  const bool is_self = subject.id == context.id;
   out.setName(subject.name);
-  out.setState(self ? "alive" : "unknown");
-  out.setLastContactMillis(self ? 0 : -1);
+  out.setState(is_self ? "alive" : "unknown");
+  out.setLastContactMillis(is_self ? 0 : -1);
+
+  // Explain why there may be no link.
   if (const auto reason = context.identity->foreign_reason(subject.id, view.now); !reason.empty())
     out.setForeign(reason);
   if (const auto error = dial_error_of(context, subject.id); !error.empty())
     out.setDialError(error);
+
   for (const auto& peer_status : view.peers) {
     if (peer_status.node != subject.id) continue;
     out.setState(to_string(peer_status.state));
@@ -51,6 +56,8 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_snapshot& view
   }
 }
 
+/// Lists the peers that have fallen silent so recently that they may still be running.
+///
 /// On a link that drops large packets, heartbeats stop behind the first large frame, and resume on
 /// the next connection. The kernel gives up a connection after 2.5 heartbeat timeouts.
 void add_recently_heard(message::NodeStatus::Builder out, const node_context& node,
@@ -70,6 +77,8 @@ void fill_certificate(message::NodeStatus::Certificate::Builder out, const node_
   const auto expires_at = node.access.certificates->current()->validity().not_after;
   out.setExpires(utc_text(expires_at));
   out.setSecondsLeft(expires_at - now);
+
+  // A failed reload is a warning too, because the node keeps a certificate that will expire.
   auto warning = node.access.certificates->expiry_warning(now);
   if (const auto error = node.access.certificates->reload_error(); !error.empty())
     warning += (warning.empty() ? "" : "; ") + ("the previous files stay in use: " + error);
@@ -86,6 +95,9 @@ void fill_services(message::NodeStatus::Builder out, const node_snapshot& view,
       fill_partitioned(list[i], service, view, node, per_partition);
       continue;
     }
+
+    // With one partition, the replica's own status is the summary. Without a reply, only the name
+    // is known.
     const bool is_stored = stores_partition(view, service.name, 0);
     if (const auto it = view.services.find(service.name); it == view.services.end()) {
       list[i].setName(service.name);
@@ -99,6 +111,7 @@ void fill_services(message::NodeStatus::Builder out, const node_snapshot& view,
   }
 }
 
+/// Adds the status of the local replica of the metadata group. A proxy has nothing to report.
 void add_metadata(message::NodeStatus::Builder out, const frame& reported) {
   opened_frame opened{reported};
   if (const auto replica = opened.body<message::ServiceStatus>();
@@ -107,6 +120,7 @@ void add_metadata(message::NodeStatus::Builder out, const frame& reported) {
 }
 
 void add_times(message::NodeStatus::Peer::Builder out, const node_speed& speed) {
+  // Nothing has been measured yet.
   if (speed.round_trip + speed.sync == duration{}) return;
   constexpr std::chrono::microseconds unit{1};
   auto times = out.initTimes();
@@ -123,9 +137,12 @@ void add_notices_of(message::NodeStatus::Builder out, const node_context& node) 
     notices.push_back(
         findings::node_blocked({node.name_of(each.node)}, run, node.timing.handler_timeout()));
   }
+
   if (notices.empty()) return;
-  for (unsigned i = 0; auto each : out.initNotices(static_cast<unsigned>(notices.size()))) {
-    const auto& found = notices[i++];
+  auto list = out.initNotices(static_cast<unsigned>(notices.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    auto each = list[i];
+    const auto& found = notices[i];
     each.setReason(found.reason);
     each.setNextStep(found.next_step);
     each.setIsWarning(found.level == health_level::healthy);
@@ -135,16 +152,19 @@ void add_notices_of(message::NodeStatus::Builder out, const node_context& node) 
   }
 }
 
+/// Lists the partitions for which this node's requests have failed recently.
 void add_failing_groups(message::NodeStatus::Builder out, const node_context& node) {
   constexpr unsigned errors_max = 8;  // Thousands of partitions may fail for the same reason.
   const auto groups =
       node.observed->failures.current(node.ports.clock->now(), node.timing.request_timeout);
   if (groups.empty()) return;
-  for (unsigned i = 0; auto each : out.initFailing(static_cast<unsigned>(groups.size()))) {
+  auto list = out.initFailing(static_cast<unsigned>(groups.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    auto each = list[i];
     each.setName(groups[i].group);
     if (i < errors_max) each.setError(groups[i].error);
     each.setLacksRoom(groups[i].lacks_room);
-    each.setUnserved(groups[i++].is_unserved);
+    each.setUnserved(groups[i].is_unserved);
   }
 }
 
@@ -153,6 +173,7 @@ void add_failing_groups(message::NodeStatus::Builder out, const node_context& no
 void fill_node_status(message::NodeStatus::Builder status, const node_context& node,
                       const node_snapshot& view, const std::vector<reported_service>& services,
                       bool per_partition) {
+  // The node itself.
   status.setNode(node.name);
   status.setCluster(node.cluster);
   status.setVersion(std::string{version_string});
@@ -164,6 +185,8 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   status.setViewVersion(view.cluster->version);
   if (const auto controller = controller_of(view); !controller.empty())
     status.setController(controller);
+
+  // What it knows about each node of the cluster.
   const auto peers = node.nodes();
   auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) {
@@ -172,15 +195,19 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
     add_times(nodes[i], node.observed->speeds.of(peers[i].id));
   }
   add_recently_heard(status, node, view);
+
+  // Its replicas, its certificate, and the settings that it applies only after a restart.
   fill_services(status, view, services, node.name, per_partition);
   if (node.access.uses_tls()) fill_certificate(status.initCertificate(), node);
-  if (const auto settings = node.access.settings ? node.access.settings->current() : nullptr;
-      settings && !settings->restart_keys.empty()) {
+  const auto settings = node.access.settings ? node.access.settings->current() : nullptr;
+  if (settings && !settings->restart_keys.empty()) {
     const auto& keys = settings->restart_keys;
     write_names(keys, status.initRestartKeys(static_cast<unsigned>(keys.size())));
     status.setSettingsOutdated(true);
   }
   if (per_partition && view.metadata) add_metadata(status, *view.metadata);
+
+  // Its problems and its work. The resources come last, because they read the services above.
   add_notices_of(status, node);
   add_failing_groups(status, node);
   add_instance_status(node, status);

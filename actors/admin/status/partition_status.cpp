@@ -28,8 +28,10 @@ struct follower_summary {
   }
 };
 
+/// Adds one local replica to the summary of its service.
 void add_to_summary(service_status::Builder summary, service_status::Reader status,
                     const std::string& node) {
+  // Amounts add up over the partitions. Of the epochs and the ages, the greatest counts.
   summary.setEpoch(std::max(summary.getEpoch(), status.getEpoch()));
   summary.setCommitIndex(summary.getCommitIndex() + status.getCommitIndex());
   summary.setAppliedIndex(summary.getAppliedIndex() + status.getAppliedIndex());
@@ -43,6 +45,8 @@ void add_to_summary(service_status::Builder summary, service_status::Reader stat
   summary.setLostWritesUnacknowledged(summary.getLostWritesUnacknowledged() +
                                       status.getLostWritesUnacknowledged());
   summary.setLostWritesDropped(summary.getLostWritesDropped() + status.getLostWritesDropped());
+
+  // A good property must hold for all partitions, whereas one partition suffices for a problem.
   summary.setMembersCommitted(summary.getMembersCommitted() && status.getMembersCommitted());
   summary.setCaughtUp(summary.getCaughtUp() && status.getCaughtUp());
   summary.setOutdated(summary.getOutdated() || status.getOutdated());
@@ -50,12 +54,15 @@ void add_to_summary(service_status::Builder summary, service_status::Reader stat
   summary.setQuorumLost(summary.getQuorumLost() || status.getQuorumLost());
   summary.setDiskFull(summary.getDiskFull() || status.getDiskFull());
   summary.setPeerDisksFull(summary.getPeerDisksFull() || status.getPeerDisksFull());
+
   if (is_led_by(status, node)) summary.setLeaderPartitions(summary.getLeaderPartitions() + 1);
   if (status.getLeader().size() == 0)
     summary.setLeaderlessPartitions(summary.getLeaderlessPartitions() + 1);
+  // The first reason stands for all.
   if (!summary.hasReason() && status.getReason().size() > 0) summary.setReason(status.getReason());
 }
 
+/// Copies the fields that the summary takes from the first replica alone.
 void copy_common_fields(service_status::Builder summary, service_status::Reader status) {
   summary.setAcknowledge(status.getAcknowledge());
   summary.setDurability(status.getDurability());
@@ -68,7 +75,8 @@ void fill_followers(service_status::Builder out,
   auto list = out.initReplicas(static_cast<unsigned>(followers.size()));
   unsigned index = 0;
   for (const auto& [node, summary] : followers) {
-    auto entry = list[index++];
+    auto entry = list[index];
+    ++index;
     entry.setNode(node);
     entry.setMatchIndex(summary.match);
     entry.setLagEntries(summary.lag_entries);
@@ -87,6 +95,7 @@ bool is_led_by(service_status::Reader status, const std::string& node) {
 
 bool stores_partition(const node_snapshot& view, const std::string& service,
                       std::uint32_t partition) {
+  // A service without assignments runs on all nodes.
   const auto* row = view.cluster->find_assignment(service, partition);
   return row == nullptr || row->involves(view.node);
 }
@@ -96,16 +105,22 @@ void fill_partitioned(service_status::Builder out, const reported_service& servi
   const auto found = view.services.find(service.name);
   const replica_statuses none;
   const auto& statuses = found == view.services.end() ? none : found->second;
+
+  // Start with the summary of no replicas.
   out.setName(service.name);
   out.setRole(message::Role::PARTITIONED);
   out.setPartitions(service.partitions);
   out.setMembersCommitted(true);
+
+  // Count the stored partitions. One whose replica has not replied is taken for leaderless.
   for (std::uint32_t i = 0; i < service.partitions; ++i) {
     if (!stores_partition(view, service.name, i)) continue;
     out.setStoredPartitions(out.getStoredPartitions() + 1);
     if (!statuses.contains(i)) out.setLeaderlessPartitions(out.getLeaderlessPartitions() + 1);
   }
   out.setCaughtUp(out.getLeaderlessPartitions() == 0);
+
+  // Add the replicas that have replied. A proxy is listed, but stores nothing to sum up.
   std::map<std::string, follower_summary> followers;
   auto list = per_partition ? out.initPerPartition(static_cast<unsigned>(statuses.size()))
                             : capnp::List<service_status>::Builder{};
@@ -115,7 +130,8 @@ void fill_partitioned(service_status::Builder out, const reported_service& servi
     auto status = opened.body<service_status>();
     if (per_partition) {
       list.setWithCaveats(index, status);
-      fill_defaults(list[index++]);
+      fill_defaults(list[index]);
+      ++index;
     }
     if (status.getRole() == message::Role::PROXY) continue;
     if (!out.hasAcknowledge()) copy_common_fields(out, status);
@@ -123,6 +139,7 @@ void fill_partitioned(service_status::Builder out, const reported_service& servi
     for (auto follower : status.getReplicas())
       followers[follower.getNode()].add_to_summary(follower);
   }
+
   fill_followers(out, followers);
   fill_defaults(out);
 }

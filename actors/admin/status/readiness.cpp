@@ -23,6 +23,7 @@ local_report read_local_report(const frame& reported) {
   const auto status = opened.body<message::ServiceStatus>();
   local_report report{read_condition(status), status.getLeader(),
                       status.hasObstacle() ? status.getObstacle() : status.getReason()};
+  // The reason appears in the response of /readyz, so it must not be empty.
   if (report.reason.empty())
     report.reason = report.condition.cause == condition_cause::NO_LEADER
                         ? "no leader is known"
@@ -40,9 +41,15 @@ local_report read_local_report(const frame& reported) {
 /// began after the start of the node cannot have made a voter that this node has forgotten.
 bool delays_quorum(const node_snapshot& view, const assignment* row, vote_state vote) {
   if (vote == vote_state::CURRENT || vote == vote_state::ABSTAINS) return false;
+
+  // Without a move, the assignment decides.
   if (row == nullptr || is_settled_replica(*row, view.node)) return true;
   if (!row->involves(view.node)) return false;
+
+  // During a move, the replica's own word decides, if it has one.
   if (vote != vote_state::UNKNOWN) return vote != vote_state::NONE;
+
+  // Otherwise, assume a vote, unless a move that began after the node's start adds the replica.
   const bool is_added = (std::ranges::count(row->joining, view.node) > 0) != row->is_reversal;
   return !is_added || row->since(view.node) <= view.first_view_version;
 }
@@ -57,12 +64,14 @@ bool is_running(const node_snapshot& view, node_id node) {
 /// Returns false if the frames of `speaker` may not arrive at `listener`. This node learns of a cut
 /// link from either end, so the answer is false too if it hears neither.
 bool is_heard_by(const node_snapshot& view, node_id listener, node_id speaker) {
+  // Without a cut link, all running nodes hear each other.
   if (view.deaf_to.empty()) return is_running(view, listener) && is_running(view, speaker);
   const auto deaf = view.deaf_to.find(speaker);
   return deaf != view.deaf_to.end() && std::ranges::count(deaf->second, listener) == 0 &&
          (is_running(view, listener) || is_running(view, speaker));
 }
 
+/// Returns true if this node and `peer` hear each other.
 bool is_linked_to(const node_snapshot& view, node_id peer) {
   return is_running(view, peer) && is_heard_by(view, view.node, peer) &&
          is_heard_by(view, peer, view.node);
@@ -80,23 +89,26 @@ bool reaches_replicas(const node_snapshot& view, const assignment& row, std::siz
 /// that fails only in the direction away from it.
 std::string find_missing_link(const node_snapshot& view, const assignment& row,
                               const local_report& local) {
+  // Without a running executor, the node must reach enough replicas for a new one to emerge.
   const auto executor = node_id_of(local.executor);
-  if (local.executor.empty() || !is_running(view, executor))
-    return reaches_replicas(view, row, local.condition.write_quorum)
-               ? ""
-               : "no majority of the replicas is reachable";
+  if (local.executor.empty() || !is_running(view, executor)) {
+    if (reaches_replicas(view, row, local.condition.write_quorum)) return {};
+    return "no majority of the replicas is reachable";
+  }
+
+  // A request travels from this node to the executor, and from there to a quorum.
   if (!is_linked_to(view, executor))
     return local.executor + " has no link to this node; check the network";
-  if (local.condition.write_quorum == 0 ||
-      is_linked_to_quorum(executor, local.condition, row.replicas,
-                          std::bind_front(is_heard_by, std::cref(view)),
-                          [](node_id) { return true; }))
-    return {};
+  if (local.condition.write_quorum == 0) return {};
+  const auto hears = std::bind_front(is_heard_by, std::cref(view));
+  const auto can_store = [](node_id) { return true; };
+  if (is_linked_to_quorum(executor, local.condition, row.replicas, hears, can_store)) return {};
   return local.executor + " has no link to enough replicas; check the network";
 }
 
 // -- The rules
 
+/// Returns the first rule that the node breaks for one partition, or nullopt.
 std::optional<unreadiness> check_partition(const node_snapshot& view,
                                            const reported_service& service, std::uint32_t partition,
                                            const local_report& local) {
@@ -104,11 +116,15 @@ std::optional<unreadiness> check_partition(const node_snapshot& view,
   const auto breaks = [&](readiness_rule rule, const std::string& reason) {
     return unreadiness{rule, group() + ": " + reason, service.name, partition, local.condition};
   };
+
   const auto* row = view.cluster->find_assignment(service.name, partition);
   if (delays_quorum(view, row, local.condition.vote))
     return breaks(readiness_rule::votes_current, local.reason);
+
   // The node serves everything else while a singleton or a virtual address has no holder.
   if (row != nullptr && view.cluster->placements.at(service.name).is_lease()) return std::nullopt;
+
+  // The remaining rules follow a request: it is accepted, reaches a quorum, and gets a response.
   if (local.condition.service == service_state::REFUSES)
     return breaks(readiness_rule::accepts, local.reason);
   if (const auto link = row ? find_missing_link(view, *row, local) : ""; !link.empty())
@@ -157,22 +173,29 @@ bool awaits_metadata(const node_snapshot& view, const timing& timeouts) {
   if (row == nullptr || !delays_quorum(view, row, local.vote)) return false;
   // Right after its start, the node has not heard the other replicas yet.
   if (view.uptime >= timeouts.heartbeat_timeout && !reaches_replicas(view, *row)) return false;
+
+  // Wait while a leader may still be elected, or exists and can bring the replica up to date.
   return view.uptime < election_grace(timeouts) || local.service == service_state::FORWARDS ||
          local.service == service_state::WAITS;
 }
 
 std::optional<unreadiness> find_unreadiness(const node_context& node, const node_snapshot& view,
                                             const std::vector<reported_service>& services) {
+  // The node as a whole must work.
   if (node.departure->has_begun())
     return unreadiness{readiness_rule::node_works, "the node is about to stop"};
   for (const auto& each : node.notices->all(node.ports.clock->now()))
     if (each.makes_unready)
       return unreadiness{readiness_rule::node_works, each.reason + "; " + each.next_step};
+
+  // So must each of its replicas, including that of the metadata group.
   if (auto found = find_unready_partition(view, services)) return found;
   if (awaits_metadata(view, node.timing))
     return unreadiness{readiness_rule::votes_current,
                        "the local replica of the metadata group has not caught up yet",
                        std::string{metadata_group_name}, 0, metadata_condition(view)};
+
+  // Without the cluster's users, the node cannot authorize a client.
   if (const auto users = node.access.users->current(); users && users->is_pending())
     return unreadiness{readiness_rule::node_works, std::string{users_pending_text}};
   return std::nullopt;
@@ -188,6 +211,8 @@ std::string metadata_problem(const node_snapshot& view) {
   const auto* row = view.cluster->find_assignment(metadata_group_name, 0);
   if (row == nullptr) return {};
   if (!reaches_replicas(view, *row)) return "the metadata group has no majority";
+
+  // The links suffice, so ask the local replica, if the node has one.
   const auto local = metadata_condition(view);
   if (local.cause == condition_cause::CANNOT_COMMIT || local.cause == condition_cause::QUORUM_LOST)
     return "the metadata group cannot commit";
@@ -198,10 +223,13 @@ std::string metadata_problem(const node_snapshot& view) {
 }
 
 std::string lease_warning(const node_snapshot& view) {
-  for (const auto& [name, replicas] : view.services)
-    if (replicas.size() == 1 && is_elastic(*view.cluster) &&
-        read_local_report(replicas.begin()->second).condition.vote == vote_state::ABSTAINS)
+  if (!is_elastic(*view.cluster)) return {};
+  for (const auto& [name, replicas] : view.services) {
+    // A lease group has one partition, and its granter abstains until it knows the holder.
+    if (replicas.size() != 1) continue;
+    if (read_local_report(replicas.begin()->second).condition.vote == vote_state::ABSTAINS)
       return "this node does not grant the lease of " + name + " yet";
+  }
   return {};
 }
 

@@ -43,6 +43,7 @@ std::vector<std::pair<const char*, std::uint64_t>> memory_by_holder(const memory
   return holders;
 }
 
+/// Lists the holders that use any memory now.
 void fill_memory_holders(message::NodeStatus::Builder status, const memory_limit& memory) {
   auto holders = memory_by_holder(memory);
   std::erase_if(holders, [](const auto& each) { return each.second == 0; });
@@ -56,16 +57,20 @@ void fill_memory_holders(message::NodeStatus::Builder status, const memory_limit
 }  // namespace
 
 void add_resource_status(const node_context& node, message::NodeStatus::Builder status) {
+  // A node without a limit does not measure its memory.
   if (node.memory->is_limited()) {
     const auto memory = node.memory->status();
     fill_usage(status.initMemory(), {memory.sample.used, memory.sample.limit}, memory.exhausted);
     fill_memory_holders(status, *node.memory);
   }
+
+  // The disk counts as full if only the reserve is left, or if any replica lacks space.
   const auto disk = file_system_usage(node);
   if (!disk) return;
   bool is_disk_full = node.disk_space->is_exhausted();
   for (const auto service : status.asReader().getServices()) is_disk_full |= service.getDiskFull();
   fill_usage(status.initDisk(), *disk, is_disk_full);
+
   if (node.ports.loop == nullptr) return;  // A simulated node has no descriptors.
   const resource_usage descriptors{open_descriptor_count(), descriptor_limit()};
   fill_usage(status.initDescriptors(), descriptors, descriptors.used >= descriptors.limit);
@@ -84,12 +89,14 @@ void update_resource_metrics(const node_context& node) {
         memory.exhausted ? 1 : 0);
     set("understudy_memory_account_bytes", "Memory that all buffers may hold together",
         node.memory->account()->size());
+    // Unlike the status, the metrics include idle holders, so that a gauge returns to 0.
     for (const auto& [holder, bytes] : memory_by_holder(*node.memory))
       node.metrics
           ->make_gauge("understudy_memory_held_bytes", "Memory of the records and of each buffer",
                        {{"holder", holder}})
           .set(static_cast<double>(bytes));
   }
+
   if (const auto disk = file_system_usage(node)) {
     set("understudy_disk_used_bytes", "Used space in the file system of the data directory",
         disk->used);
@@ -102,16 +109,20 @@ std::string readiness_warning(const node_context& node, const std::string& full_
                               const std::string& metadata_problem,
                               const std::string& lease_warning) {
   std::vector<std::string> warnings;
+  // The services that reject writes are the more precise statement about the disk.
   if (!full_services.empty())
     warnings.push_back("disk full: " + full_services);
   else if (node.disk_space->is_exhausted())
     warnings.emplace_back("disk full: only the reserve is left");
+
+  // The memory of a peer matters too, because it must store this node's writes.
   const auto memory = node.memory->status();
   if (memory.exhausted)
     warnings.push_back("memory limit reached: " + mebibytes_text(memory.sample.used) + " of " +
                        mebibytes_text(memory.sample.limit) + " used");
   if (!memory.exhausted_peers.empty())
     warnings.push_back("memory limit reached on " + memory.exhausted_peers);
+
   if (!metadata_problem.empty()) warnings.push_back(metadata_problem + ": joins and moves wait");
   if (!lease_warning.empty()) warnings.push_back(lease_warning);
   return fmt::format("{}", fmt::join(warnings, "; "));

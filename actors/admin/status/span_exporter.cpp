@@ -25,37 +25,11 @@ using span_attributes = decltype(span::attributes);
 constexpr std::size_t export_batch_spans_max = 512;
 /// How long a span waits for further spans. The delay is short, because a crash loses these spans.
 constexpr std::chrono::milliseconds export_delay{200};
+/// Limits the log to one line about dropped spans in this time.
+constexpr std::chrono::minutes drop_log_interval{1};
 
 actor_key span_exporter_key() {
   return actor_key_of("span exporter");
-}
-
-void write_attributes(capnp::List<otlp::KeyValue>::Builder out, const span_attributes& all) {
-  for (unsigned i = 0; const auto& [name, value] : all) {
-    auto each = out[i++];
-    each.setKey(name);
-    if (const auto* text = std::get_if<std::string>(&value))
-      each.getValue().setStringValue(*text);
-    else
-      each.getValue().setIntValue(std::get<std::int64_t>(value));
-  }
-}
-
-void write_span(otlp::Span::Builder out, const span& from) {
-  out.setTraceId(from.trace_id);
-  out.setSpanId(from.span_id);
-  if (!from.parent_id.empty()) out.setParentSpanId(from.parent_id);
-  out.setName(from.name);
-  out.setKind(static_cast<std::uint8_t>(from.kind));
-  out.setStartTimeUnixNano(from.start_ns);
-  out.setEndTimeUnixNano(from.end_ns);
-  write_attributes(out.initAttributes(static_cast<unsigned>(from.attributes.size())),
-                   from.attributes);
-  out.getStatus().setCode(from.is_error ? 2 : 0);
-  if (from.linked_trace_id.empty()) return;
-  auto link = out.initLinks(1)[0];
-  link.setTraceId(from.linked_trace_id);
-  link.setSpanId(from.linked_span_id);
 }
 
 /// One request to the collector. The sending thread owns this object until send() returns.
@@ -65,39 +39,9 @@ struct span_batch {
   std::optional<std::size_t> lost = {};  ///< The number of lost spans. Set by send().
   std::string failure = "no thread could be started";
 
-  std::string encode(const span_attributes& resource) const {
-    return make_json<otlp::ExportRequest>([&](otlp::ExportRequest::Builder request) {
-      auto all = request.initResourceSpans(1)[0];
-      write_attributes(all.getResource().initAttributes(static_cast<unsigned>(resource.size())),
-                       resource);
-      auto scoped = all.initScopeSpans(1)[0];
-      scoped.getScope().setName("understudy");
-      scoped.getScope().setVersion(std::string{version_string});
-      for (std::size_t i = 0; auto out : scoped.initSpans(static_cast<unsigned>(spans.size())))
-        write_span(out, spans[i++]);
-    });
-  }
-
+  /// Posts the spans to the collector at `url`, and sets `lost` and `failure`. Blocks.
   void send(http_transport& transport, const std::string& url, const span_attributes& resource,
-            std::stop_token stop) try {
-    if (lost) return;  // The simulator repeats work items.
-    lost = spans.size();
-    const auto response = transport.exchange({.method = "POST",
-                                              .url = url,
-                                              .body = encode(resource),
-                                              .headers = {{"Content-Type", "application/json"}},
-                                              .response_bytes_max = 64u << 10},
-                                             stop);
-    failure = "status " + std::to_string(response.status) + ": " + response.body.substr(0, 200);
-    if (!response.ok()) return;
-    capnp::MallocMessageBuilder arena{32};
-    auto parsed = arena.initRoot<otlp::ExportResponse>();
-    (void)from_json(response.body, parsed, unknown_fields::skip);  // The body may be empty.
-    lost = static_cast<std::size_t>(std::clamp<std::int64_t>(
-        parsed.getPartialSuccess().getRejectedSpans(), 0, std::ssize(spans)));
-  } catch (const std::exception& e) {
-    failure = e.what();
-  }
+            std::stop_token stop);
 };
 
 class span_exporter final : public node_actor {
@@ -109,10 +53,7 @@ class span_exporter final : public node_actor {
                   {"service.namespace", node().cluster},
                   {"service.instance.id", node().name}} {
     if (!settings.version.empty()) resource_["service.version"] = settings.version;
-    set_stop_handler([this] {
-      after(span_drain_timeout, [this] { quit(); });
-      send_next_batch();
-    });
+    set_stop_handler([this] { on_stop(); });
   }
 
   const char* name() const override { return "span exporter"; }
@@ -130,18 +71,33 @@ class span_exporter final : public node_actor {
   }
 
  private:
+  /// Sends the waiting spans before the actor quits, but does not wait long for a dead collector.
+  void on_stop() {
+    after(span_drain_timeout, [this] { quit(); });
+    send_next_batch();
+  }
+
   void add(const span& finished) {
+    // A slow collector must not exhaust the node's memory.
     const auto bytes = footprint_of(finished);
-    if (claim_.bytes() + bytes > claim_.limit())
-      return node().entity_host->tracer()->count_dropped(span_loss::queue_full);
+    if (claim_.bytes() + bytes > claim_.limit()) {
+      node().entity_host->tracer()->count_dropped(span_loss::queue_full);
+      return;
+    }
     claim_.add(bytes);
     waiting_.push_back(finished);
     schedule_batch();
   }
 
   void schedule_batch() {
-    if (waiting_.size() >= export_batch_spans_max || is_stopping()) return send_next_batch();
-    if (waiting_.empty() || std::exchange(is_scheduled_, true)) return;
+    // There is no reason to wait if the batch is full, or if the node is stopping.
+    if (waiting_.size() >= export_batch_spans_max || is_stopping()) {
+      send_next_batch();
+      return;
+    }
+
+    if (waiting_.empty() || is_scheduled_) return;
+    is_scheduled_ = true;
     after(export_delay, [this] {
       is_scheduled_ = false;
       send_next_batch();
@@ -149,17 +105,29 @@ class span_exporter final : public node_actor {
   }
 
   void send_next_batch() {
-    if (is_sending_) return;
-    if (waiting_.empty()) return is_stopping() ? quit() : void();
+    if (is_sending_) return;  // on_sent() continues.
+    if (waiting_.empty()) {
+      if (is_stopping()) quit();
+      return;
+    }
+
+    // The spans keep their share of the memory claim until the request has ended.
     const auto batch = std::make_shared<span_batch>();
-    for (; !waiting_.empty() && batch->spans.size() < export_batch_spans_max; waiting_.pop_front())
-      batch->bytes += footprint_of(batch->spans.emplace_back(std::move(waiting_.front())));
+    while (!waiting_.empty() && batch->spans.size() < export_batch_spans_max) {
+      batch->spans.push_back(std::move(waiting_.front()));
+      waiting_.pop_front();
+      batch->bytes += footprint_of(batch->spans.back());
+    }
+
+    // The sending thread gets copies, because it may outlive this actor.
     is_sending_ = true;
     node().ports.executor->run_blocking(
         [batch, transport = node().ports.http, url = endpoint_, resource = resource_,
          stop = stop_.get_token()] {
-          if (transport) return batch->send(*transport, url, resource, stop);
-          batch->failure = "a simulation has no network; set cluster_options::answer_http";
+          if (transport)
+            batch->send(*transport, url, resource, stop);
+          else
+            batch->failure = "a simulation has no network; set cluster_options::answer_http";
         },
         handle(), task{[this, batch] { on_sent(*batch); }});
   }
@@ -167,10 +135,12 @@ class span_exporter final : public node_actor {
   void on_sent(const span_batch& batch) {
     is_sending_ = false;
     claim_.remove(batch.bytes);
+
+    // A failed request is not repeated. If send() has never run, the whole batch is lost.
     const auto lost = batch.lost.value_or(batch.spans.size());
     node().entity_host->tracer()->count_dropped(span_loss::export_failed, lost);
     if (lost > 0 && now() >= next_log_at_) {
-      next_log_at_ = now() + std::chrono::minutes{1};
+      next_log_at_ = now() + drop_log_interval;
       node().ports.log->write(severity::event,
                               "spans are dropped, because the collector does not take them: " +
                                   printable(batch.failure) + "; check tracing.endpoint");
@@ -188,13 +158,94 @@ class span_exporter final : public node_actor {
   time_point next_log_at_{};
 };
 
+// -- OTLP
+
+void write_attributes(capnp::List<otlp::KeyValue>::Builder out, const span_attributes& all) {
+  unsigned next = 0;
+  for (const auto& [name, value] : all) {
+    auto each = out[next];
+    ++next;
+    each.setKey(name);
+    if (const auto* text = std::get_if<std::string>(&value))
+      each.getValue().setStringValue(*text);
+    else
+      each.getValue().setIntValue(std::get<std::int64_t>(value));
+  }
+}
+
+void write_span(otlp::Span::Builder out, const span& from) {
+  // The status codes of OTLP.
+  constexpr std::uint8_t status_unset = 0;
+  constexpr std::uint8_t status_error = 2;
+
+  out.setTraceId(from.trace_id);
+  out.setSpanId(from.span_id);
+  if (!from.parent_id.empty()) out.setParentSpanId(from.parent_id);
+  out.setName(from.name);
+  out.setKind(static_cast<std::uint8_t>(from.kind));
+  out.setStartTimeUnixNano(from.start_ns);
+  out.setEndTimeUnixNano(from.end_ns);
+  write_attributes(out.initAttributes(static_cast<unsigned>(from.attributes.size())),
+                   from.attributes);
+  out.getStatus().setCode(from.is_error ? status_error : status_unset);
+
+  // A span links to at most one span of another trace.
+  if (from.linked_trace_id.empty()) return;
+  auto link = out.initLinks(1)[0];
+  link.setTraceId(from.linked_trace_id);
+  link.setSpanId(from.linked_span_id);
+}
+
+/// Returns the body of a request. `resource` describes the node that has produced `spans`.
+std::string encode_export_request(const std::vector<span>& spans, const span_attributes& resource) {
+  return make_json<otlp::ExportRequest>([&](otlp::ExportRequest::Builder request) {
+    auto all = request.initResourceSpans(1)[0];
+    write_attributes(all.getResource().initAttributes(static_cast<unsigned>(resource.size())),
+                     resource);
+    auto scoped = all.initScopeSpans(1)[0];
+    scoped.getScope().setName("understudy");
+    scoped.getScope().setVersion(std::string{version_string});
+    auto list = scoped.initSpans(static_cast<unsigned>(spans.size()));
+    for (unsigned i = 0; i < list.size(); ++i) write_span(list[i], spans[i]);
+  });
+}
+
+void span_batch::send(http_transport& transport, const std::string& url,
+                      const span_attributes& resource, std::stop_token stop) try {
+  constexpr std::size_t response_bytes_max = 64u << 10;
+  constexpr std::size_t quoted_bytes_max = 200;
+  if (lost) return;  // The simulator repeats work items.
+
+  // All spans count as lost until the collector has confirmed the request.
+  lost = spans.size();
+  const auto response = transport.exchange({.method = "POST",
+                                            .url = url,
+                                            .body = encode_export_request(spans, resource),
+                                            .headers = {{"Content-Type", "application/json"}},
+                                            .response_bytes_max = response_bytes_max},
+                                           stop);
+  failure = "status " + std::to_string(response.status) + ": " +
+            response.body.substr(0, quoted_bytes_max);
+  if (!response.ok()) return;
+
+  // Even then, the collector may have rejected some of them.
+  capnp::MallocMessageBuilder arena{32};
+  auto parsed = arena.initRoot<otlp::ExportResponse>();
+  (void)from_json(response.body, parsed, unknown_fields::skip);  // The body may be empty.
+  lost = static_cast<std::size_t>(std::clamp<std::int64_t>(
+      parsed.getPartialSuccess().getRejectedSpans(), 0, std::ssize(spans)));
+} catch (const std::exception& e) {
+  failure = e.what();
+}
+
 }  // namespace
 
 span_hook make_export_hook(const node_context& node) {
   return [&node](const span& finished) {
     if (const auto exporter = node.registry->find(span_exporter_key()))
-      return post(exporter, span{finished});
-    node.entity_host->tracer()->count_dropped(span_loss::export_failed);
+      post(exporter, span{finished});
+    else
+      node.entity_host->tracer()->count_dropped(span_loss::export_failed);
   };
 }
 

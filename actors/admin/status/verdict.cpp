@@ -27,6 +27,7 @@ constexpr std::size_t findings_max = 20;
 /// Leaves room for the other findings if one kind of problem is everywhere.
 constexpr std::ptrdiff_t findings_per_code_max = 5;
 constexpr std::size_t finding_bytes_max = 500;
+/// For this long after a node's start, a metadata group without a leader is no finding.
 constexpr std::uint64_t first_election_ms_max = 5000;
 
 /// Returns the names of the nodes at whose position `selects` returns true.
@@ -44,9 +45,9 @@ message::NodeStatus::Reader status_or_empty(const node_health& node) {
 
 /// Returns "a and b", "a or b" or "2 of a, b and c".
 std::string some_of(const name_list& names, std::size_t count) {
-  return count >= names.size() ? join_names(names)
-         : count == 1          ? join_names(names, "or")
-                               : fmt::format("{} of {}", count, join_names(names));
+  if (count >= names.size()) return join_names(names);
+  if (count == 1) return join_names(names, "or");
+  return fmt::format("{} of {}", count, join_names(names));
 }
 
 /// Returns the first known reason for the absence of one of `names`, as in "c: its keys are
@@ -79,6 +80,8 @@ struct shared_outage {
   void add(const partition_health& partition) {
     needs_recovery |= partition.needs_recovery;
     if (partition.outage->nodes == outage.nodes) return;
+
+    // The partitions lack different nodes, so the advice is to start all of them.
     outage.lacking = SIZE_MAX;
     for (const auto& name : partition.outage->nodes)
       if (std::ranges::count(outage.nodes, name) == 0) outage.nodes.push_back(name);
@@ -113,11 +116,14 @@ finding outage_finding(const cluster_health& health, const shared_outage& all) {
   return findings::of_outage(all.outage.code, facts_of(health, all));
 }
 
+/// Adds one finding for each kind of outage, however many services and partitions have it.
 void add_outages(const cluster_health& health, finding_list& found) {
   using outage_kind = std::tuple<finding_code, std::size_t, std::size_t>;
   std::map<outage_kind, shared_outage> outages;
   for (const auto& [service, partitions] : health.services) {
     if (service->has_holder()) continue;
+
+    // Sort the unavailable partitions of this service by their kind of outage.
     std::map<outage_kind, std::size_t> counts;
     for (const auto& each : partitions) {
       if (!each.outage) continue;
@@ -129,6 +135,8 @@ void add_outages(const cluster_health& health, finding_list& found) {
       outages.at(kind).add(each);
       ++counts[kind];
     }
+
+    // Name the service in each of these outages, with the share of its partitions.
     for (const auto& [kind, count] : counts) {
       auto& all = outages.at(kind);
       const auto code = all.outage.code;
@@ -148,12 +156,15 @@ void add_outages(const cluster_health& health, finding_list& found) {
 void add_metadata_outage(const cluster_health& health, finding_list& found) {
   const auto& group = health.metadata.group;
   if (!group.outage) return;
+
+  // While the nodes are starting, the first election is no problem yet.
   const auto is_starting = [](const node_health& each) {
     return each.status && each.status->getUptimeMillis() < first_election_ms_max;
   };
   if (group.outage->code == finding_code::no_leader &&
       std::ranges::any_of(health.nodes, is_starting))
     return;
+
   auto all = outage_of(group);
   all.subjects = {"the metadata group"};
   const auto facts = facts_of(health, all);
@@ -166,8 +177,13 @@ void add_metadata_outage(const cluster_health& health, finding_list& found) {
 
 /// Adds one finding for all groups that are behind on the same nodes.
 void add_lagging_replicas(const cluster_health& health, finding_list& found) {
-  std::map<name_list, std::pair<name_list, bool>> groups_by_nodes;
+  struct lagging_groups {
+    name_list names;
+    bool needs_recovery = false;
+  };
+  std::map<name_list, lagging_groups> groups_by_nodes;
   const auto add = [&](const std::string& name, std::span<const partition_health> partitions) {
+    // A partition with an outage has a finding of its own.
     const auto behind = names_where(health, [&](std::size_t i) {
       return std::ranges::any_of(partitions, [i](const partition_health& each) {
         return !each.outage && each.replicas[i].is_behind;
@@ -178,6 +194,7 @@ void add_lagging_replicas(const cluster_health& health, finding_list& found) {
     groups.push_back(name);
     needs_recovery |= std::ranges::any_of(partitions, &partition_health::needs_recovery);
   };
+
   for (const auto& [service, partitions] : health.services) add(service->name, partitions);
   if (health.metadata.replicas > 0) add("the metadata group", {&health.metadata.group, 1});
   for (const auto& [nodes, behind] : groups_by_nodes) {
@@ -194,9 +211,12 @@ void add_failed_requests(const cluster_health& health, finding_list& found) {
   std::map<std::string, std::size_t> unserved_counts;
   std::map<std::pair<std::string, bool>, std::string> errors;
   for (const auto& node : health.nodes) {
-    reporters += node.status && !has_notice(*node.status, finding_code::not_initialized);
+    if (node.status && !has_notice(*node.status, finding_code::not_initialized)) ++reporters;
     const auto failing = status_or_empty(node).getFailing();
-    for (const auto each : failing) unserved_counts[each.getName()] += each.getUnserved();
+    for (const auto each : failing) {
+      auto& count = unserved_counts[each.getName()];
+      if (each.getUnserved()) ++count;
+    }
     if (failing.size() == 0) continue;
     const auto first = failing[0];
     // The nodes with failures of the same partition share the first error, and so one finding.
@@ -206,6 +226,8 @@ void add_failed_requests(const cluster_health& health, finding_list& found) {
     found.push_back(lacks_room ? findings::requests_refused({node.name}, group, error)
                                : findings::requests_failed({node.name}, group, error));
   }
+
+  // If any node gets responses from a partition, the fault lies with the other nodes' paths.
   std::erase_if(unserved_counts, [&](const auto& each) { return each.second < reporters; });
   if (!unserved_counts.empty())
     found.push_back(findings::unserved(unserved_counts.begin()->first, unserved_counts.size() - 1));
@@ -213,28 +235,44 @@ void add_failed_requests(const cluster_health& health, finding_list& found) {
 
 // -- Singletons and virtual addresses
 
+/// What the nodes report about one singleton or group of virtual addresses.
+struct holder_reports {
+  name_list holders;
+  std::string obstacles;  ///< As in "b: the node is in maintenance".
+  std::string advice;     ///< The next step for the first obstacle that has one.
+  bool has_standby = false;
+};
+
+holder_reports collect_holder_reports(const cluster_health& health, const std::string& name) {
+  holder_reports all;
+  for (const auto& node : health.nodes)
+    for (const auto report : status_or_empty(node).getServices()) {
+      if (report.getName() != name) continue;
+
+      // A node holds the group, or is kept from holding it, or may stand by to take over.
+      const auto cause = report.getCondition().getCause();
+      if (report.getLeader() == node.name) {
+        all.holders.push_back(node.name);
+      } else if (report.hasObstacle()) {
+        if (!all.obstacles.empty()) all.obstacles += "; ";
+        all.obstacles += node.name + ": " + report.getObstacle().cStr();
+        if (all.advice.empty()) all.advice = report.getObstacleAdvice();
+      } else if (cause == condition_cause::NONE || cause == condition_cause::NO_LEADER) {
+        all.has_standby = true;
+      }
+    }
+  return all;
+}
+
+/// Reports a group that has several holders, or none, or no node that could take over.
 void add_holder_findings(const cluster_health& health, const service_health& group,
                          finding_list& found) {
   const auto& name = group.layout->name;
   const auto& partition = group.partitions.front();
-  name_list holders;
-  std::string obstacles, advice;  // As in "b: the node is in maintenance".
-  bool has_standby = false;
-  for (const auto& node : health.nodes)
-    for (const auto report : status_or_empty(node).getServices()) {
-      if (report.getName() != name) continue;
-      const auto cause = report.getCondition().getCause();
-      if (report.getLeader() == node.name) {
-        holders.push_back(node.name);
-      } else if (report.hasObstacle()) {
-        obstacles +=
-            (obstacles.empty() ? "" : "; ") + node.name + ": " + report.getObstacle().cStr();
-        if (advice.empty()) advice = report.getObstacleAdvice();
-      } else {
-        has_standby |= cause == condition_cause::NONE || cause == condition_cause::NO_LEADER;
-      }
-    }
+  auto [holders, obstacles, advice, has_standby] = collect_holder_reports(health, name);
   if (holders.size() > 1) found.push_back(findings::split_brain(holders, name));
+
+  // Nobody holds the group. If the nodes say what keeps them from it, that is the better finding.
   if (partition.outage) {
     auto all = outage_of(partition);
     all.subjects = {(group.layout->type == service_layout::kind::singleton
@@ -248,10 +286,13 @@ void add_holder_findings(const cluster_health& health, const service_health& gro
       found.push_back(outage_finding(health, all));
     return;
   }
+
   // A service reports a missing standby by a notice, because its election decides who takes over.
   if (has_standby || health.metadata.replicas > 0 ||
       group.layout->type != service_layout::kind::address)
     return;
+
+  // Nobody stands by. Unless a node names an obstacle, the unreachable nodes are the reason.
   const auto missing = names_where(health, [&](std::size_t i) {
     return health.nodes[i].presence == node_presence::unreachable;
   });
@@ -268,6 +309,7 @@ void add_holder_findings(const cluster_health& health, const service_health& gro
 
 // -- Nodes and links
 
+/// Reports the members that have not reported: the silent ones, and the unreachable ones.
 void add_absent_nodes(const cluster_health& health, bool has_cluster, finding_list& found) {
   const auto silent = names_where(health, [&](std::size_t i) {
     const auto& node = health.nodes[i];
@@ -275,6 +317,9 @@ void add_absent_nodes(const cluster_health& health, bool has_cluster, finding_li
   });
   if (!silent.empty())
     found.push_back(findings::node_silent(silent, first_error_of(health, silent)));
+
+  // A service is at risk if one more failure would stop a partition. That is worth saying only
+  // while nothing has stopped yet.
   name_list at_risk;
   bool has_outage = false;
   for (const auto& [service, partitions] : health.services) {
@@ -285,6 +330,8 @@ void add_absent_nodes(const cluster_health& health, bool has_cluster, finding_li
         }))
       at_risk.push_back(service->name);
   }
+
+  // A restart does not help a revoked node, so such nodes get a finding of their own.
   const bool can_remove =
       has_cluster && health.metadata.replicas > 0 && !health.metadata.has_lost_majority();
   for (const bool is_revoked : {false, true}) {
@@ -321,6 +368,7 @@ bool is_deaf_to(const node_health& listener, const std::string& speaker) {
   return false;
 }
 
+/// Reports what `node` says about its own clock and about its links to the other nodes.
 void add_link_findings(const cluster_health& health, const node_health& node, finding_list& found) {
   const auto peers = node.status->getNodes();
   name_list distrusted;
@@ -328,23 +376,32 @@ void add_link_findings(const cluster_health& health, const node_health& node, fi
     const auto other = peers[i];
     const std::string name = other.getName();
     const auto known = std::ranges::find(health.nodes, name, &node_health::name);
-    if (const auto offset_ms = other.getClockOffsetMillis();
-        name == node.name && (offset_ms > clock_skew_max_ms || offset_ms < -clock_skew_max_ms))
+
+    // Each node reports only its own clock, so that one wrong clock gives one finding.
+    const auto offset_ms = other.getClockOffsetMillis();
+    const bool is_clock_off = offset_ms > clock_skew_max_ms || offset_ms < -clock_skew_max_ms;
+    if (name == node.name && is_clock_off)
       found.push_back(findings::clock_is_off({name}, std::chrono::milliseconds{offset_ms}));
     const bool is_foreign = other.getForeign().size() > 0;
     if (is_foreign) found.push_back(findings::foreign_node({node.name}, name, other.getForeign()));
-    // A drained node may be stopped.
+
+    // The rest concerns the members that `node` does not hear. A drained node may be stopped.
     if (other.getState() == "alive" || known == health.nodes.end() || !known->is_member) continue;
     if (const std::string error = other.getDialError(); error.ends_with(not_dialed_text))
       distrusted.push_back(name);
     else if (!error.empty())
       found.push_back(findings::dial_failed({node.name}, name, error,
                                             "check that " + name + " runs at this address"));
-    // The first of the two nodes reports a link that fails in both directions.
+
+    // If the other node has reported, it runs, and so the link is cut. The first of the two nodes
+    // reports a link that fails in both directions.
     const bool is_mutual = is_deaf_to(*known, node.name);
-    if (known->status && !is_foreign && !(is_mutual && name < node.name))
+    const bool is_reported_by_other = is_mutual && name < node.name;
+    if (known->status && !is_foreign && !is_reported_by_other)
       found.push_back(findings::link_cut({node.name}, name, is_mutual));
   }
+
+  // The addresses that the node does not dial have one cause, and so share one finding.
   if (!distrusted.empty())
     found.push_back(findings::dial_failed(
         {node.name}, join_names(distrusted),
@@ -365,16 +422,21 @@ findings::message_backlog find_backlog(message::NodeStatus::Reader status) {
 void add_resource_findings(const node_health& node, finding_list& found) {
   const name_list nodes{node.name};
   const auto status = *node.status;
+  // The node has run out of disk space, memory or file descriptors.
   bool is_disk_full = status.getDisk().getExhausted();
   for (auto service : status.getServices()) is_disk_full |= service.getDiskFull();
   if (is_disk_full) found.push_back(findings::disk_full(nodes));
   if (status.getMemory().getExhausted())
     found.push_back(findings::memory_full(nodes, find_backlog(status)));
   if (status.getDescriptors().getExhausted()) found.push_back(findings::too_many_files(nodes));
+
+  // Its certificate or its settings need an operator.
   if (const auto warning = status.getCertificate().getWarning(); warning.size() > 0)
     found.push_back(findings::certificate(nodes, warning));
   if (const auto keys = status.getRestartKeys(); keys.size() > 0)
     found.push_back(findings::restart_needed(nodes, keys[0], keys.size() - 1));
+
+  // Its background work cannot go on.
   for (auto outbox : status.getOutboxes())
     if (outbox.hasBlocked())
       found.push_back(findings::messages_blocked(nodes, outbox.getService(), outbox.getBlocked()));
@@ -389,6 +451,8 @@ finding read_notice(message::NodeStatus::Notice::Reader notice) {
       texts.push_back(list[i]);
     return texts;
   };
+
+  // Rebuilding the finding from its values lets it merge with the same finding of other nodes.
   const auto nodes = read(notice.getNodes());
   const auto code = parse_finding_code(notice.getCode().cStr());
   if (code) {
@@ -404,6 +468,7 @@ void add_notices(const node_health& node, bool has_cluster, finding_list& found)
   const auto notices = node.status->getNotices();
   for (unsigned i = 0; i < std::min<std::size_t>(notices.size(), assessed_nodes_max); ++i) {
     found.push_back(read_notice(notices[i]));
+    // If another node has a cluster, this one must join it. Advising `init` would be wrong.
     if (has_cluster && found.back().code == finding_code::not_initialized)
       found.back() = findings::awaits_cluster({node.name}, node.is_in_cluster);
   }
@@ -437,13 +502,15 @@ void explain_blocked_nodes(const cluster_health& health, finding_list& found) {
 
 /// Adds one finding for each missing step, which names the node with the most affected flows.
 void add_missing_steps(const cluster_health& health, bool is_upgrading, finding_list& found) {
+  // Keyed by entity type and step. The values are the number of flows and the node.
   std::map<std::pair<std::string, std::string>, std::pair<std::uint64_t, std::string>> steps;
   for (const auto& node : health.nodes)
     for (const auto outbox : status_or_empty(node).getOutboxes())
-      for (const auto each : outbox.getMissingSteps())
-        if (auto& most = steps[{each.getEntity().cStr(), each.getStep().cStr()}];
-            each.getFlows() > most.first)
-          most = {each.getFlows(), node.name};
+      for (const auto each : outbox.getMissingSteps()) {
+        auto& most = steps[{each.getEntity().cStr(), each.getStep().cStr()}];
+        if (each.getFlows() > most.first) most = {each.getFlows(), node.name};
+      }
+
   for (const auto& [names, most] : steps) {
     const auto& [flows, node] = most;
     const findings::missing_step missing{
@@ -490,6 +557,7 @@ void add_idle_processes(const cluster_health& health, finding_list& found) {
   for (const auto& [service, all] : health.services) {
     if (service->has_holder()) continue;
     partitions += all.size();
+    // With a total order, only the leader runs handlers. Otherwise, every replica does.
     for (const auto& each : all) executors += service->has_total_order() ? 1 : each.voters;
   }
   if (partitions == 0 || executors >= health.processes) return;
@@ -505,11 +573,16 @@ finding healthy_finding(const cluster_health& health) {
 finding_list shorten(finding_list found) {
   const auto worst = std::ranges::max_element(found, {}, &finding::level);
   finding_list kept;
-  for (auto each = found.begin(); each != found.end(); ++each)
-    if (each == worst ||
-        (kept.size() + (each < worst) < findings_max &&
-         std::ranges::count(kept, each->code, &finding::code) < findings_per_code_max))
-      kept.push_back(std::move(*each));
+  for (auto each = found.begin(); each != found.end(); ++each) {
+    // Until the worst finding has been passed, one place stays reserved for it.
+    const std::size_t reserved = each < worst ? 1 : 0;
+    const bool has_room =
+        kept.size() + reserved < findings_max &&
+        std::ranges::count(kept, each->code, &finding::code) < findings_per_code_max;
+    if (each == worst || has_room) kept.push_back(std::move(*each));
+  }
+
+  // The texts may quote other nodes, so bound their size too.
   for (auto& each : kept)
     for (auto* text : {&each.reason, &each.next_step})
       text->resize(std::min(text->size(), finding_bytes_max));
@@ -533,6 +606,8 @@ std::vector<finding> findings_of(const cluster_health& health) {
   const bool has_cluster = std::ranges::any_of(health.nodes, [](const node_health& each) {
     return each.status && !has_notice(*each.status, finding_code::not_initialized);
   });
+
+  // First the findings about nodes and links.
   auto found = backend_findings(health);
   for (const auto& node : health.nodes) {
     // The nodes themselves report a foreign node that has taken the place of a member.
@@ -545,6 +620,8 @@ std::vector<finding> findings_of(const cluster_health& health) {
   }
   add_absent_nodes(health, has_cluster, found);
   explain_blocked_nodes(health, found);
+
+  // Before `init`, no partition can serve, and saying so would only hide the next step.
   if (has_cluster) {
     add_outages(health, found);
     for (const auto& each : health.services)
@@ -555,6 +632,8 @@ std::vector<finding> findings_of(const cluster_health& health) {
     add_entity_findings(health, found);
     add_idle_processes(health, found);
   }
+
+  // Warnings alone leave the cluster healthy.
   if (std::ranges::count(found, health_level::healthy, &finding::level) == std::ssize(found))
     found.push_back(healthy_finding(health));
   return shorten(rank_and_merge(std::move(found)));
@@ -570,8 +649,8 @@ finding verdict_of(const std::vector<finding>& found) {
 
 void write_findings(message::ClusterStatus::Builder out, const cluster_health& health) {
   const auto found = findings_of(health);
-  for (unsigned i = 0; auto each : out.initFindings(static_cast<unsigned>(found.size())))
-    write_finding(each, found[i++]);
+  auto list = out.initFindings(static_cast<unsigned>(found.size()));
+  for (unsigned i = 0; i < list.size(); ++i) write_finding(list[i], found[i]);
   write_finding(out.initVerdict(), verdict_of(found));
 }
 

@@ -20,17 +20,22 @@ void write_outbox(message::NodeStatus::Outbox::Builder out, const entities::outb
   out.setKeptReplyBytes(work.kept_reply_bytes);
 }
 
+/// Lists the partitions that have any background work. Most have none, and are left out.
 void write_partition_outboxes(message::NodeStatus::Outbox::Builder out,
                               const entities::hosted_service& owner, std::int64_t now_ms) {
   std::map<std::uint32_t, entities::outbox_status> busy;
-  for (std::uint32_t i = 0; i < owner.partitions; ++i)
-    if (auto work = owner.index.status(i);
-        work.messages + work.timers + work.dead_letters + work.kept_replies > 0)
+  for (std::uint32_t i = 0; i < owner.partitions; ++i) {
+    auto work = owner.index.status(i);
+    if (work.messages + work.timers + work.dead_letters + work.kept_replies > 0)
       busy[i] = std::move(work);
+  }
+
   auto list = out.initPerPartition(static_cast<unsigned>(busy.size()));
-  for (unsigned i = 0; const auto& [partition, work] : busy) {
-    list[i].setPartition(partition);
-    write_outbox(list[i++], work, now_ms);
+  unsigned next = 0;
+  for (const auto& [partition, work] : busy) {
+    list[next].setPartition(partition);
+    write_outbox(list[next], work, now_ms);
+    ++next;
   }
 }
 
@@ -39,6 +44,8 @@ void write_types(message::NodeStatus::Outbox::Builder out, const node_context& n
                  const entities::outbox_status& work) {
   constexpr unsigned listed_max = 16;
   const auto& host = *node.entity_host;
+
+  // An operator sets a rule in all partitions, so the rules of the first one stand for all.
   const entities::stored_park_rules stored{work.park_rules.empty()
                                                ? record_bytes{std::nullopt}
                                                : std::string_view{work.park_rules.begin()->second}};
@@ -48,41 +55,56 @@ void write_types(message::NodeStatus::Outbox::Builder out, const node_context& n
       if (parks_type(rule, type)) return true;
     return false;
   };
+
+  // The list is cut, so the types that lack a handler come first, and then the largest backlogs.
   std::vector<std::pair<entities::work_type, entities::work_total>> types{work.types.begin(),
                                                                           work.types.end()};
   std::ranges::stable_sort(types, std::greater{}, [&](const auto& each) {
-    return std::pair{each.first.needs_handler() && host.find_handler(each.first) == nullptr &&
-                         !is_parked(each.first),
-                     each.second.count};
+    const auto& [type, total] = each;
+    const bool lacks_handler =
+        type.needs_handler() && host.find_handler(type) == nullptr && !is_parked(type);
+    return std::pair{lacks_handler, total.count};
   });
   types.resize(std::min<std::size_t>(types.size(), listed_max));
-  for (auto each = types.begin();
-       auto listed : out.initTypes(static_cast<unsigned>(types.size()))) {
-    write_pending_type(listed, host, each->first, each->second, is_parked(each->first),
-                       node.cluster_time_ms());
-    ++each;
+  auto listed_types = out.initTypes(static_cast<unsigned>(types.size()));
+  for (unsigned i = 0; i < listed_types.size(); ++i) {
+    const auto& [type, total] = types[i];
+    write_pending_type(listed_types[i], host, type, total, is_parked(type), node.cluster_time_ms());
   }
+
   auto unknown =
       out.initUnknownEntityTypes(static_cast<unsigned>(work.unknown_entity_types.size()));
-  for (unsigned i = 0; const auto& each : work.unknown_entity_types) unknown.set(i++, each);
-  for (unsigned i = 0; auto listed : out.initParkRules(std::min(rules.size(), listed_max)))
-    write_standing_rule(listed, host, rules[i++]);
+  unsigned next = 0;
+  for (const auto& each : work.unknown_entity_types) {
+    unknown.set(next, each);
+    ++next;
+  }
+
+  auto listed_rules = out.initParkRules(std::min(rules.size(), listed_max));
+  for (unsigned i = 0; i < listed_rules.size(); ++i)
+    write_standing_rule(listed_rules[i], host, rules[i]);
 }
 
+/// Lists the steps that stored flows need, and that this version of the program lacks.
 void write_missing_steps(message::NodeStatus::Outbox::Builder out,
                          const entities::flow_totals& flows) {
   const auto& missing = flows.by_missing_step;
   if (missing.empty()) return;
-  for (auto each = missing.begin();
-       auto listed : out.initMissingSteps(static_cast<unsigned>(missing.size()))) {
-    const auto& [step, count] = *each++;
+  auto list = out.initMissingSteps(static_cast<unsigned>(missing.size()));
+  unsigned next = 0;
+  for (const auto& [step, count] : missing) {
+    auto listed = list[next];
+    ++next;
     listed.setEntity(step.first);
     listed.setStep(step.second);
     listed.setFlows(count);
   }
 }
 
+/// Returns a digest of the program's handlers and steps. Nodes with different digests reveal a
+/// rolling upgrade.
 std::string digest_of_receivers(const entities::entity_host& host) {
+  // A sum does not depend on the order in which the program declares them.
   std::uint64_t sum = 0;
   for (const auto& service : host.services())
     for (const auto& receiver : service.definition.receivers()) {
@@ -95,28 +117,35 @@ std::string digest_of_receivers(const entities::entity_host& host) {
   return entities::sortable_hex(sum);
 }
 
+/// Adds the outbox of each service with entities. A program without entities sets no field.
+void write_service_outboxes(message::NodeStatus::Builder status, const node_context& node,
+                            bool per_partition) {
+  const auto& services = node.entity_host->services();
+  const auto count = std::ranges::count_if(services, &entities::hosted_service::has_entities);
+  if (count == 0) return;
+
+  auto outboxes = status.initOutboxes(static_cast<unsigned>(count));
+  status.setReceiversDigest(digest_of_receivers(*node.entity_host));
+  unsigned next = 0;
+  for (const auto& each : services) {
+    if (!each.has_entities()) continue;
+    auto out = outboxes[next];
+    ++next;
+    const auto total = each.index.status();
+    out.setService(each.name());
+    write_outbox(out, total, node.cluster_time_ms());
+    write_types(out, node, total);
+    write_missing_steps(out, total.flows);
+    if (!total.blocked.empty()) out.setBlocked(total.blocked);
+    if (per_partition) write_partition_outboxes(out, each, node.cluster_time_ms());
+  }
+}
+
 }  // namespace
 
 void add_entity_status(const node_context& node, message::NodeStatus::Builder status,
                        bool per_partition) {
-  const auto& services = node.entity_host->services();
-  if (const auto count = std::ranges::count_if(services, &entities::hosted_service::has_entities);
-      count > 0) {
-    auto outboxes = status.initOutboxes(static_cast<unsigned>(count));
-    status.setReceiversDigest(digest_of_receivers(*node.entity_host));
-    unsigned position = 0;
-    for (const auto& each : services) {
-      if (!each.has_entities()) continue;
-      auto out = outboxes[position++];
-      const auto total = each.index.status();
-      out.setService(each.name());
-      write_outbox(out, total, node.cluster_time_ms());
-      write_types(out, node, total);
-      write_missing_steps(out, total.flows);
-      if (!total.blocked.empty()) out.setBlocked(total.blocked);
-      if (per_partition) write_partition_outboxes(out, each, node.cluster_time_ms());
-    }
-  }
+  write_service_outboxes(status, node, per_partition);
   if (const auto parked = node.entity_host->parked_tasks(); !parked.empty()) {
     auto names = status.initParkedTasks(static_cast<unsigned>(parked.size()));
     for (unsigned i = 0; i < names.size(); ++i) names.set(i, parked[i]);

@@ -38,14 +38,48 @@ intensity_profile profile_of(intensity level) {
   using ms = milliseconds;
   switch (level) {
     case intensity::calm:
-      return {ms{2000}, ms{5000}, ms{100}, ms{800}, 0.05, 15, 1e6, 5, 100, 50, 0, 0};
+      return {.gap_min = ms{2000},
+              .gap_max = ms{5000},
+              .lasts_min = ms{100},
+              .lasts_max = ms{800},
+              .probability_max = 0.05,
+              .delay_ms_max = 15,
+              .throttle_bytes_min = 1e6,
+              .slowdown_max = 5,
+              .jump_ms_max = 100,
+              .drift_ppm_max = 50,
+              .leader_probability = 0,
+              .all_nodes_probability = 0};
     case intensity::rough:
-      return {ms{300}, ms{1500}, ms{100}, ms{2000}, 0.3, 60, 2e5, 50, 4 * hour_ms, 500, 0.2, 0.02};
+      return {.gap_min = ms{300},
+              .gap_max = ms{1500},
+              .lasts_min = ms{100},
+              .lasts_max = ms{2000},
+              .probability_max = 0.3,
+              .delay_ms_max = 60,
+              .throttle_bytes_min = 2e5,
+              .slowdown_max = 50,
+              .jump_ms_max = 4 * hour_ms,
+              .drift_ppm_max = 500,
+              .leader_probability = 0.2,
+              .all_nodes_probability = 0.02};
     case intensity::brutal: break;
   }
-  return {ms{30}, ms{400}, ms{50}, ms{3000}, 0.6, 250, 2e4, 500, 30 * hour_ms, 50'000, 0.4, 0.1};
+  return {.gap_min = ms{30},
+          .gap_max = ms{400},
+          .lasts_min = ms{50},
+          .lasts_max = ms{3000},
+          .probability_max = 0.6,
+          .delay_ms_max = 250,
+          .throttle_bytes_min = 2e4,
+          .slowdown_max = 500,
+          .jump_ms_max = 30 * hour_ms,
+          .drift_ppm_max = 50'000,
+          .leader_probability = 0.4,
+          .all_nodes_probability = 0.1};
 }
 
+/// Returns the profile of the generator's level, with the bounds that the generator overrides.
 intensity_profile profile_of(const generator_options& generator) {
   auto profile = profile_of(generator.level);
   const auto apply_bounds = [](auto& low, auto& high, auto low_given, auto high_given,
@@ -72,6 +106,7 @@ std::uint64_t weight_of(const fault_traits& kind, const generator_options& gener
 class kind_sampler {
  public:
   explicit kind_sampler(const generator_options& generator) {
+    // `crash_actor` gets no share here, because draw_actor_crashes() draws it separately.
     for (const auto& each : all_fault_kinds()) {
       if (each.kind != fault_kind::crash_actor) total_weight_ += weight_of(each, generator);
       cumulative_weights_.push_back(total_weight_);
@@ -94,14 +129,17 @@ class kind_sampler {
 std::vector<std::string> sample_nodes(sim::random_stream& random, std::vector<std::string> nodes,
                                       std::size_t count) {
   count = std::min(count, nodes.size());
+  // The first `count` steps of a Fisher-Yates shuffle.
   for (std::size_t i = 0; i < count; ++i)
     std::swap(nodes[i], nodes[random.between(i, nodes.size() - 1)]);
   nodes.resize(count);
   return nodes;
 }
 
+/// Draws the strength of a fault of `kind`, or returns 0 if that kind takes no amount.
 double random_amount(sim::random_stream& random, fault_kind kind,
                      const intensity_profile& profile) {
+  // Both numbers are drawn for every kind. Changing that would change the plan of every seed.
   const auto fraction = static_cast<double>(random.between(1, 1000)) / 1000;
   const auto sign = random.bernoulli(0.5) ? 1.0 : -1.0;
   switch (kind) {
@@ -131,19 +169,26 @@ double random_amount(sim::random_stream& random, fault_kind kind,
   }
 }
 
+/// Draws the nodes that a fault of `kind` hits.
 std::vector<std::string> choose_targets(sim::random_stream& random, fault_kind kind,
                                         const std::vector<std::string>& nodes, intensity level,
                                         const intensity_profile& profile) {
   const auto& traits = traits_of(kind);
   if (traits.nodes_max == 0) return {};
   if (kind == fault_kind::partition_ring) return sample_nodes(random, nodes, nodes.size());
+
+  // Sometimes hit all nodes at once. A partition needs a node on its other side.
   const auto is_partition = kind == fault_kind::partition || kind == fault_kind::partition_one_way;
-  if (traits.nodes_max > nodes.size() && !is_partition &&
-      random.bernoulli(profile.all_nodes_probability))
+  const bool may_hit_all = traits.nodes_max > nodes.size() && !is_partition;
+  if (may_hit_all && random.bernoulli(profile.all_nodes_probability))
     return sample_nodes(random, nodes, nodes.size());
+
+  // Otherwise hit as few nodes as the kind needs. Only a partition varies in size.
   const bool has_random_size = is_partition && level != intensity::calm && nodes.size() > 2;
   const auto count = has_random_size ? random.between(1, nodes.size() - 1) : traits.nodes_min;
   auto targets = sample_nodes(random, nodes, count);
+
+  // Aim at the leader more often than chance alone would.
   if (!targets.empty() && random.bernoulli(profile.leader_probability))
     targets[random.between(0, targets.size() - 1)] = current_leader;
   return targets;
@@ -161,8 +206,11 @@ std::vector<fault> draw_machine_faults(std::uint64_t seed, const std::vector<std
   for (;;) {
     start += random.between(profile.gap_min, profile.gap_max);
     if (start >= generator.length) return faults;
-    fault f{
-        start, random.between(profile.lasts_min, profile.lasts_max), kinds.sample(random), {}, 0};
+
+    // Draw the fault. It is dropped if the cluster has too few nodes for its kind.
+    const auto lasts = random.between(profile.lasts_min, profile.lasts_max);
+    const auto kind = kinds.sample(random);
+    fault f{start, lasts, kind, {}, 0};
     f.nodes = choose_targets(random, f.kind, nodes, generator.level, profile);
     f.amount = random_amount(random, f.kind, profile);
     if (f.nodes.size() >= traits_of(f.kind).nodes_min) faults.push_back(std::move(f));
@@ -179,9 +227,12 @@ std::vector<fault> draw_actor_crashes(std::uint64_t seed, const generator_option
   const auto total_weight = weight + kind_sampler{generator}.total_weight();
   const auto profile = profile_of(generator);
   auto random = sim::seed_tree{seed}.stream("actor crashes");
-  for (duration start{0};;) {
+  duration start{0};
+  for (;;) {
     start += random.between(profile.gap_min, profile.gap_max);
     if (start >= generator.length) return faults;
+
+    // At each time at which a fault could start, crash an actor by its share of all weights.
     if (random.between(1, total_weight) <= weight)
       faults.push_back({start, {}, fault_kind::crash_actor, {}});
   }

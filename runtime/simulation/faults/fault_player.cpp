@@ -26,12 +26,16 @@ void set_drift(const world& sim, node& target, std::int64_t ppm) {
   const auto change = [&] { target.clock().set_drift(ppm); };
   const bool is_ahead =
       target.running() && !target.paused() && target.current_incarnation()->busy_until > sim.now();
-  is_ahead ? target.call(change) : change();
+  if (is_ahead)
+    target.call(change);
+  else
+    change();
 }
 
 /// The function that undoes a fault when the fault ends. Empty if the fault needs no undo step.
 using undo_action = std::function<void()>;
 
+/// Ends the process of `target`. The returned action starts the node again.
 undo_action bring_down(node& target, bool power_loss) {
   if (!target.running()) return {};
   if (power_loss)
@@ -41,6 +45,7 @@ undo_action bring_down(node& target, bool power_loss) {
   return [&target] { target.start(); };
 }
 
+/// Asks `target` to stop. The returned action kills it if it still runs, and then restarts it.
 undo_action stop_gracefully(node& target, bool upgrade) {
   if (!target.running()) return {};
   target.request_stop();
@@ -56,6 +61,7 @@ void excuse_next_start(world& sim, const node& target) {
   sim.last_excused_start[target.name()] = target.start_count() + 1;
 }
 
+/// Crashes `target` and wipes its disk, unless the cluster cannot afford to lose that disk.
 undo_action replace_disk(world& sim, node& target) {
   if (!target.running() || !sim.may_lose_disk(target.name())) return {};
   target.crash();
@@ -75,14 +81,16 @@ undo_action restore_disk(world& sim, node& target, bool copied) {
   };
 }
 
+/// Crashes the node `to`, and replaces its files with copies of those of `from`.
 undo_action clone_disk(world& sim, node& from, node& to) {
   if (!to.running() || !sim.may_lose_disk(to.name())) return {};
   to.crash();
-  to.disk().restore(from.disk().back_up(), true);
+  to.disk().restore(from.disk().back_up(), /*copied=*/true);
   excuse_next_start(sim, to);
   return [&to] { to.start(); };
 }
 
+/// Damages a file of `target`. The returned action restarts the node, which then reads its files.
 undo_action damage_stored_file(world& sim, node& target) {
   if (!sim.may_lose_disk(target.name())) return {};
   auto random = sim.seeds().stream("damage/" + std::to_string(sim.event_count()));
@@ -133,6 +141,7 @@ undo_action inject_disk_fault(disk_image& disk, const fault& f) {
   }
 }
 
+/// Converts the amount of `f`, which is in milliseconds.
 duration amount_as_delay(const fault& f) {
   return duration{static_cast<std::int64_t>(f.amount * 1e6)};
 }
@@ -157,13 +166,13 @@ void delay_handlers(node& target, duration delay) {
 
 undo_action inject_node_fault(world& sim, node& target, const fault& f) {
   switch (f.kind) {
-    case fault_kind::crash: return bring_down(target, true);
-    case fault_kind::kill: return bring_down(target, false);
+    case fault_kind::crash: return bring_down(target, /*power_loss=*/true);
+    case fault_kind::kill: return bring_down(target, /*power_loss=*/false);
     case fault_kind::stop:
     case fault_kind::upgrade: return stop_gracefully(target, f.kind == fault_kind::upgrade);
     case fault_kind::replace: return replace_disk(sim, target);
-    case fault_kind::restore_backup: return restore_disk(sim, target, true);
-    case fault_kind::disk_rollback: return restore_disk(sim, target, false);
+    case fault_kind::restore_backup: return restore_disk(sim, target, /*copied=*/true);
+    case fault_kind::disk_rollback: return restore_disk(sim, target, /*copied=*/false);
     case fault_kind::damage_file: return damage_stored_file(sim, target);
     case fault_kind::change_address: return change_address(sim, target, f.lasts);
     case fault_kind::foreign_cluster:
@@ -192,6 +201,7 @@ undo_action inject_node_fault(world& sim, node& target, const fault& f) {
 }
 
 undo_action inject_on_nodes(world& sim, const fault& f) {
+  // The two nodes of a clone play different parts. Any other fault hits each of its nodes alike.
   if (f.kind == fault_kind::clone)
     return clone_disk(sim, sim.find(f.nodes[0]), sim.find(f.nodes[1]));
   std::vector<undo_action> undo_actions;
@@ -204,6 +214,7 @@ undo_action inject_on_nodes(world& sim, const fault& f) {
   };
 }
 
+/// Returns the names of the members of the cluster or, if `members` is false, of all other nodes.
 std::vector<std::string> node_names(world& sim, bool members) {
   std::vector<std::string> names;
   for (const auto& each : sim.nodes())
@@ -211,6 +222,7 @@ std::vector<std::string> node_names(world& sim, bool members) {
   return names;
 }
 
+/// Drops the frames from the nodes of `f` to all other nodes.
 void cut_outgoing(world& sim, const fault& f) {
   const std::set<std::string> senders{f.nodes.begin(), f.nodes.end()};
   for (const auto& from : senders)
@@ -227,7 +239,8 @@ void cut_to_ring(sim_network& network, const fault& f) {
   for (std::size_t i = 0; i < count; ++i) {
     for (std::size_t j = i + 1; j < count; ++j) {
       const auto distance = std::min(j - i, count - (j - i));
-      if (count == 3 ? i + j > 1 : distance <= reach) continue;
+      const bool keeps_link = count == 3 ? i + j > 1 : distance <= reach;
+      if (keeps_link) continue;
       network.cut_for(f.nodes[i], f.nodes[j], f.lasts);
       network.cut_for(f.nodes[j], f.nodes[i], f.lasts);
     }
@@ -243,8 +256,8 @@ bool inject_link_fault(world& sim, const fault& f) {
     case fault_kind::partition_one_way: cut_outgoing(sim, f); return true;
     case fault_kind::partition_ring: cut_to_ring(network, f); return true;
     case fault_kind::cut_clients:
-      for (const auto& client : node_names(sim, false))
-        for (const auto& member : node_names(sim, true)) {
+      for (const auto& client : node_names(sim, /*members=*/false))
+        for (const auto& member : node_names(sim, /*members=*/true)) {
           network.cut_for(client, member, f.lasts);
           network.cut_for(member, client, f.lasts);
         }
@@ -259,7 +272,7 @@ bool inject_link_fault(world& sim, const fault& f) {
 /// its name, its node and the time, so shrinking other faults away does not change the choice.
 void crash_one_actor(world& sim, const fault& f) {
   std::map<std::uint64_t, std::pair<node*, std::string>> by_lot;
-  for (const auto& name : f.nodes.empty() ? node_names(sim, true) : f.nodes) {
+  for (const auto& name : f.nodes.empty() ? node_names(sim, /*members=*/true) : f.nodes) {
     auto& host = sim.find(name);
     for (const auto& actor : running_actors(host)) {
       if (host.paused() || (!f.actor.empty() && actor != f.actor)) continue;
@@ -267,10 +280,14 @@ void crash_one_actor(world& sim, const fault& f) {
       by_lot[lots.next()] = {&host, actor};
     }
   }
-  if (!by_lot.empty())
-    crash_actor(*by_lot.begin()->second.first, by_lot.begin()->second.second);
-  else if (!f.actor.empty())
+
+  // The lowest lot loses.
+  if (!by_lot.empty()) {
+    const auto& [host, actor] = by_lot.begin()->second;
+    crash_actor(*host, actor);
+  } else if (!f.actor.empty()) {
     sim.log_event("no running actor matches the fault " + to_string(f), severity::warning);
+  }
 }
 
 undo_action inject_fault(world& sim, const fault& f) {
@@ -307,19 +324,30 @@ void validate_fault(world& sim, const fault& f) {
     if (name != current_leader) (void)sim.find(name);
 }
 
+/// Injects `f` now, and schedules its end.
+void begin_fault(world& sim, const fault& f, std::uint64_t generation) {
+  // Only now is it known which node leads.
+  const auto resolved = resolve_targets(sim, f);
+  if (f.kind == fault_kind::crash_actor) {
+    crash_one_actor(sim, resolved);
+    return;
+  }
+  sim.log_event("fault: " + to_string(resolved));
+
+  // Two targets may resolve to the same node, as in a link from the leader to the leader.
+  if (resolved.nodes.size() < traits_of(f.kind).nodes_min) return;
+
+  auto undo = inject_fault(sim, resolved);
+  if (!undo) return;
+  sim.schedule_call(f.lasts, [&sim, undo = std::move(undo), generation] {
+    if (generation == sim.plan_generation) undo();
+  });
+}
+
+/// Schedules `f`. A call of heal_all() cancels it by starting a new generation.
 void schedule_fault(world& sim, const fault& f) {
   sim.schedule_call(f.at, [&sim, f, generation = sim.plan_generation] {
-    if (generation != sim.plan_generation) return;
-    const auto resolved = resolve_targets(sim, f);
-    if (f.kind == fault_kind::crash_actor) return crash_one_actor(sim, resolved);
-    sim.log_event("fault: " + to_string(resolved));
-    if (resolved.nodes.size() < traits_of(f.kind).nodes_min)
-      return;  // Two targets resolved to the same node, as in a link from the leader to the leader.
-    auto undo = inject_fault(sim, resolved);
-    if (!undo) return;
-    sim.schedule_call(f.lasts, [&sim, undo = std::move(undo), generation] {
-      if (generation == sim.plan_generation) undo();
-    });
+    if (generation == sim.plan_generation) begin_fault(sim, f, generation);
   });
 }
 
@@ -332,17 +360,20 @@ std::uint64_t plan_seed(const world& sim) {
 }  // namespace
 
 fault_plan play(world& sim, fault_plan plan) {
-  plan = expand_plan(std::move(plan), plan_seed(sim), node_names(sim, true));
+  plan = expand_plan(std::move(plan), plan_seed(sim), node_names(sim, /*members=*/true));
   for (const auto& f : plan.faults) validate_fault(sim, f);
   for (const auto& f : plan.faults) schedule_fault(sim, f);
   return plan;
 }
 
 void heal_all(world& sim) {
+  // Cancel the faults and the undo actions that are still scheduled.
   ++sim.plan_generation;
   sim.log_event("heal everything");
   sim.network().heal();
   sim.foreign().stop();
+
+  // Repair each machine before its node starts.
   for (auto& each : sim.nodes()) {
     if (each->foreign()) continue;
     each->disk().heal();

@@ -26,6 +26,7 @@ std::uint64_t written_bytes_of(const stored_file& file) {
   return bytes.size();
 }
 
+/// Adds all files below `directory` to `found`.
 void list_damage_targets(const disk_image& disk, const std::string& directory,
                          std::vector<damage_target>& found) {
   for (const auto& name : disk.list(directory)) {
@@ -43,9 +44,14 @@ damage_target pick_damage_target(const std::vector<damage_target>& files, random
   std::uint64_t total = 0;
   for (const auto& each : files) total += each.written_bytes;
   if (total == 0 || random.bernoulli(0.5)) return files[random.between(0, files.size() - 1)];
+
+  // Draw a byte, and walk through the files to the one that holds it.
+  auto byte = random.between(0, total - 1);
   auto file = files.begin();
-  for (auto byte = random.between(0, total - 1); byte >= file->written_bytes; ++file)
+  while (byte >= file->written_bytes) {
     byte -= file->written_bytes;
+    ++file;
+  }
   return *file;
 }
 
@@ -75,6 +81,8 @@ std::optional<file_damage> damage_random_file(disk_image& disk, random_stream& r
   std::vector<damage_target> files;
   list_damage_targets(disk, "", files);
   if (files.empty()) return std::nullopt;
+
+  // Draw the file and the kind of damage. A file without contents can only be deleted.
   const auto [path, written_bytes] = pick_damage_target(files, random);
   const auto how = std::array{flipped, cut, zeroed, deleted}.at(random.between(0, 3));
   if (how == deleted || written_bytes == 0) {
@@ -82,15 +90,23 @@ std::optional<file_damage> damage_random_file(disk_image& disk, random_stream& r
     disk.sync_directory(parent_of(path));
     return file_damage{deleted, path};
   }
+
   // The end of a log is its most delicate part, because the fewest peers know what belongs there.
-  const auto reach = (written_bytes - 1) >> (random.bernoulli(0.3) ? 0 : random.between(1, 7));
-  const file_damage damage{how, path, written_bytes - 1 - random.between(0, reach)};
+  // Usually, the offset therefore lies in the last half to the last 128th of the file.
+  const auto last_byte = written_bytes - 1;
+  const auto halvings = random.bernoulli(0.3) ? 0 : random.between(1, 7);
+  const file_damage damage{how, path, last_byte - random.between(0, last_byte >> halvings)};
+
   auto& file = *disk.find(path);
   if (how == flipped) {
     (void)disk.corrupt_byte(path, damage.offset);
   } else {
     if (how == cut) (void)disk.truncate(file, damage.offset);  // Also frees the space.
-    overwrite_stored_bytes(file, damage, random.bernoulli(0.5) ? 512 : written_bytes);
+
+    // A run of zeros covers one sector, or the rest of the file.
+    constexpr std::uint64_t one_sector = 512;
+    const auto zeros = random.bernoulli(0.5) ? one_sector : written_bytes;
+    overwrite_stored_bytes(file, damage, zeros);
   }
   return damage;
 }

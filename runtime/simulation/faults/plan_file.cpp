@@ -22,10 +22,12 @@ duration read_duration(const toml_reader& reader, const char* key) {
       key, "must be a duration of at most 10000h, as \"1.25s\" or \"300ms\", is \"" + text + "\"");
 }
 
+/// Sets `out` if the table has `key`.
 void read_duration(const toml_reader& reader, const char* key, std::optional<duration>& out) {
   if (reader.has(key)) out = read_duration(reader, key);
 }
 
+/// Returns the fault kind called `name`, or fails at `key` with a suggestion.
 const fault_traits& read_kind(const toml_reader& reader, const char* key, const std::string& name) {
   if (const auto* found = find_fault_kind(name)) return *found;
   std::vector<std::string> known;
@@ -40,6 +42,7 @@ std::string format_node_count(std::size_t nodes) {
   return nodes == 0 ? "no nodes" : std::to_string(nodes) + (nodes == 1 ? " node" : " nodes");
 }
 
+/// Fails unless `nodes` has as many names as `kind` takes, and no name twice.
 void check_nodes(const toml_reader& reader, const fault_traits& kind,
                  const std::vector<std::string>& nodes) {
   const auto fail_count = [&](const std::string& expected) {
@@ -72,6 +75,8 @@ fault read_fault(const toml_reader& reader) {
   if (reader.has("lasts")) f.lasts = read_duration(reader, "lasts");
   check_nodes(reader, kind, f.nodes);
   f.amount = read_amount(reader, kind);
+
+  // Only `crash_actor` may name an actor.
   if (!reader.has("actor")) return f;
   if (f.kind != fault_kind::crash_actor)
     reader.fail("actor", std::string{kind.name} + " takes no actor");
@@ -79,28 +84,37 @@ fault read_fault(const toml_reader& reader) {
   return f;
 }
 
+intensity read_intensity(const toml_reader& reader) {
+  const auto level = reader.choice_or("intensity", {"calm", "rough", "brutal"}, "rough");
+  if (level == "calm") return intensity::calm;
+  if (level == "rough") return intensity::rough;
+  return intensity::brutal;
+}
+
+/// Reads the table `[generate]`.
 generator_options read_generator(const toml_reader& reader) {
   reader.allow_only(
       {"intensity", "length", "gap_min", "gap_max", "lasts_min", "lasts_max", "weights"});
-  const auto level = reader.choice_or("intensity", {"calm", "rough", "brutal"}, "rough");
-  generator_options generator{.level = level == "calm"    ? intensity::calm
-                                       : level == "rough" ? intensity::rough
-                                                          : intensity::brutal,
+  generator_options generator{.level = read_intensity(reader),
                               .length = read_duration(reader, "length")};
   read_duration(reader, "gap_min", generator.gap_min);
   read_duration(reader, "gap_max", generator.gap_max);
   read_duration(reader, "lasts_min", generator.lasts_min);
   read_duration(reader, "lasts_max", generator.lasts_max);
+
+  // Each key of `[generate.weights]` is the name of a fault kind.
   const auto weights = reader.table("weights");
   if (!weights) return generator;
-  for (const auto& name : weights->keys())
-    generator.weights[read_kind(*weights, name.c_str(), name).kind] =
-        static_cast<std::uint32_t>(weights->integer_or(name, 0, 1'000'000, 0));
+  for (const auto& name : weights->keys()) {
+    const auto weight = static_cast<std::uint32_t>(weights->integer_or(name, 0, 1'000'000, 0));
+    generator.weights[read_kind(*weights, name.c_str(), name).kind] = weight;
+  }
   return generator;
 }
 
 // -- writing
 
+/// Quotes `text` as a TOML basic string, in which control characters must be escaped.
 std::string toml_string(std::string_view text) {
   std::string result{'"'};
   for (const auto c : text) {
@@ -129,6 +143,7 @@ std::string toml_line(const char* key, duration value) {
   return std::string{key} + " = " + toml_string(format_duration(value)) + "\n";
 }
 
+/// Returns an empty string if `value` is unset.
 std::string toml_line(const char* key, const std::optional<duration>& value) {
   return value ? toml_line(key, *value) : "";
 }
@@ -168,6 +183,7 @@ fault_plan read_plan_file(const toml_reader& reader) {
 }  // namespace
 
 fault_plan read_plan(const toml_reader& reader) {
+  // By default, the plan ends with its last fault.
   fault_plan plan;
   for (const auto& each : reader.elements_of("fault")) {
     plan.faults.push_back(read_fault(each));

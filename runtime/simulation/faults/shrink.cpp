@@ -14,6 +14,7 @@ class shrinker {
       : best_(std::move(plan)), fails_(fails), runs_left_(runs_max) {}
 
   fault_plan run() {
+    // Try without any fault first. If the run still fails, the faults are not the cause.
     auto empty_plan = best_;
     empty_plan.faults.clear();
     if (best_.faults.empty() || try_candidate(std::move(empty_plan))) return best_;
@@ -33,15 +34,18 @@ class shrinker {
     return true;
   }
 
+  /// Removes as many faults as possible. try_candidate() keeps the result in `best_`.
   void remove_faults() {
     shrink_list(best_.faults, [this](const std::vector<fault>& faults) {
       return try_candidate({faults, best_.length, best_.generate});
     });
   }
 
+  /// Halves the duration of each fault for as long as the run still fails.
   void shorten_faults() {
+    constexpr std::chrono::milliseconds short_enough{2};
     for (std::size_t i = 0; i < best_.faults.size(); ++i)
-      while (best_.faults[i].lasts > std::chrono::milliseconds{2}) {
+      while (best_.faults[i].lasts > short_enough) {
         auto candidate = best_;
         candidate.faults[i].lasts /= 2;
         if (!try_candidate(std::move(candidate))) break;

@@ -21,19 +21,24 @@ void timeline::add(timeline_entry entry) {
 
 void timeline::add_call(timeline_entry entry) {
   if (calls_.size() >= entries_max_) calls_.pop_front();
+
   calls_.push_back({std::move(entry), added_count_});
 }
 
 std::string timeline::text(std::size_t last_entries) const {
   std::string result;
+
+  // `call` is the next call to print. Its position tells after how many entries it belongs.
   auto call = calls_.size() - std::min(last_entries, calls_.size());
   const auto add_calls_up_to = [&](std::uint64_t position) {
     for (; call < calls_.size() && calls_[call].position <= position; ++call)
       result += to_string(calls_[call].entry) + "\n";
   };
+
+  // Merge the two lists. Positions also count the entries that have been dropped.
   const auto dropped = added_count_ - entries_.size();
-  for (auto i = entries_.size() - std::min(last_entries, entries_.size()); i < entries_.size();
-       ++i) {
+  const auto first_shown = entries_.size() - std::min(last_entries, entries_.size());
+  for (auto i = first_shown; i < entries_.size(); ++i) {
     add_calls_up_to(dropped + i);
     result += to_string(entries_[i]) + "\n";
   }

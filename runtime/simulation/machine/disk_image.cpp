@@ -20,24 +20,34 @@ failure not_found(const std::string& path) {
 // -- faults
 
 void disk_image::unhang() {
-  if (std::exchange(hanging_, false) && on_unhang_) on_unhang_();
+  if (!hanging_) return;
+  hanging_ = false;
+  if (on_unhang_) on_unhang_();
 }
 
 void disk_image::heal() {
   is_shut_down_ = false;
   capacity_ = 0;
-  fail_writes_ = fail_syncs_ = fail_reads_ = flip_bits_ = 0;
+  fail_writes_ = 0;
+  fail_syncs_ = 0;
+  fail_reads_ = 0;
+  flip_bits_ = 0;
   slowdown_ = 1;
   unhang();
 }
 
 void disk_image::lose_unsynced() {
   ++boot_id_;
+
+  // As in a journaling file system, a random prefix of the directory changes survives.
   const auto kept_count =
       pending_changes_.empty() ? 0 : random_.between(0, pending_changes_.size());
   for (std::size_t i = 0; i < kept_count; ++i) apply(durable_, pending_changes_[i]);
   remove_orphans();
   pending_changes_.clear();
+
+  // Each surviving file loses, keeps or tears its unsynced writes. After the reboot, only the
+  // durable state is visible.
   for (auto& [path, content] : durable_)
     if (content) stats_.torn_writes += content->lose_unsynced(random_);
   current_ = durable_;
@@ -54,7 +64,7 @@ void disk_image::wipe() {
 disk_backup disk_image::back_up() const {
   disk_backup backup;
   for (const auto& [path, content] : current_) {
-    auto& entry = backup[path];
+    auto& entry = backup[path];  // A directory keeps this null entry.
     if (!content) continue;
     auto copy = std::make_shared<stored_file>();
     copy->current = content->current.copy();
@@ -67,7 +77,7 @@ disk_backup disk_image::back_up() const {
 void disk_image::restore(const disk_backup& backup, bool copied) {
   wipe();
   for (const auto& [path, content] : backup) {
-    auto& entry = current_[path];
+    auto& entry = current_[path];  // A directory keeps this null entry.
     if (!content) continue;
     entry = std::make_shared<stored_file>();
     entry->current = content->current.copy();
@@ -123,9 +133,13 @@ status disk_image::rename(const std::string& from, const std::string& to) {
   if (!current_.contains(from)) return not_found(from);
   if (!is_directory(parent_of(to))) return not_found(parent_of(to));
   if (from == to) return done{};
+
+  // As in POSIX, a file may replace a file, and a directory may replace an empty directory.
   const auto directory = is_directory(from);
-  if (current_.contains(to) && (directory != is_directory(to) || !list(to).empty()))
-    return failure{errc::io_failed, to + ": cannot be replaced by " + from};
+  if (current_.contains(to)) {
+    const bool is_replaceable = directory == is_directory(to) && list(to).empty();
+    if (!is_replaceable) return failure{errc::io_failed, to + ": cannot be replaced by " + from};
+  }
   if (directory && to.starts_with(from + "/"))
     return failure{errc::io_failed, from + ": cannot be moved into itself"};
   record_change({directory_change::kind::rename, from, to, current_[from]});
@@ -149,10 +163,13 @@ std::vector<std::string> disk_image::list(const std::string& directory) const {
 }
 
 void disk_image::sync_directory(const std::string& directory) {
+  // Make the changes in this directory durable, and keep all others pending.
   std::vector<directory_change> remaining;
   for (auto& each : pending_changes_) {
     const auto renamed = each.type == directory_change::kind::rename;
-    if (parent_of(each.path) != directory && !(renamed && parent_of(each.to) == directory)) {
+    const bool touches_directory =
+        parent_of(each.path) == directory || (renamed && parent_of(each.to) == directory);
+    if (!touches_directory) {
       remaining.push_back(std::move(each));
       continue;
     }
@@ -169,10 +186,12 @@ void disk_image::sync_directory(const std::string& directory) {
 
 // Removes the durable entries whose parent directory did not survive the power loss.
 void disk_image::remove_orphans() {
+  // A directory sorts before its contents, so one pass also removes the contents of an orphan.
   for (auto it = durable_.begin(); it != durable_.end();) {
     const auto parent = parent_of(it->first);
     const auto parent_entry = durable_.find(parent);
-    if (parent.empty() || (parent_entry != durable_.end() && !parent_entry->second))
+    const bool has_parent = parent_entry != durable_.end() && !parent_entry->second;
+    if (parent.empty() || has_parent)
       ++it;
     else
       it = durable_.erase(it);
@@ -197,7 +216,9 @@ void disk_image::apply(tree& entries, const directory_change& c) {
   }
 }
 
+// Makes `c` visible at once. It becomes durable when its directory is synced.
 void disk_image::record_change(directory_change c) {
+  // The files under both names may lose their link. recompute_usage() marks those that keep one.
   for (const auto& name : {c.path, c.to})
     if (auto replaced = find(name)) replaced->linked = false;
   apply(current_, c);
@@ -235,11 +256,14 @@ status disk_image::write(stored_file& f, std::uint64_t offset, std::span<const s
   // An unlinked file does not count towards the disk's capacity.
   const auto full = f.linked && end > old_size && end - old_size > free_bytes();
   const auto failed = random_.bernoulli(fail_writes_);
-  if (full)
-    written_bytes = static_cast<std::size_t>(
-        old_size + free_bytes() > offset ? old_size + free_bytes() - offset : 0);
-  else if (failed)
+
+  // A full disk takes the bytes that fit, and a failed write a random prefix.
+  if (full) {
+    const auto size_max = old_size + free_bytes();
+    written_bytes = static_cast<std::size_t>(size_max > offset ? size_max - offset : 0);
+  } else if (failed) {
     written_bytes = static_cast<std::size_t>(random_.between(0, bytes.size()));
+  }
   if (written_bytes > 0) f.write(offset, bytes.first(written_bytes));
   update_usage(f, old_size);
   if (!full && !failed) return done{};
@@ -255,6 +279,8 @@ result<std::size_t> disk_image::read(stored_file& f, std::uint64_t offset,
     return failure{errc::io_failed, "read: input/output error (simulated)"};
   }
   const auto count = f.current.read(offset, buffer);
+
+  // A flipped bit affects only this read, and not the stored data.
   if (count > 0 && random_.bernoulli(flip_bits_)) {
     ++stats_.errors;
     buffer[random_.between(0, count - 1)] ^= std::byte{1} << random_.between(0, 7);
@@ -264,7 +290,8 @@ result<std::size_t> disk_image::read(stored_file& f, std::uint64_t offset,
 
 status disk_image::truncate(stored_file& f, std::uint64_t size) {
   const auto old_size = f.current.size();
-  if (f.linked && size > old_size && size - old_size > free_bytes()) {
+  const bool exceeds_space = size > old_size && size - old_size > free_bytes();
+  if (f.linked && exceeds_space) {
     ++stats_.errors;
     return failure{errc::disk_full, "no space left on the simulated disk"};
   }
@@ -279,6 +306,8 @@ status disk_image::sync(stored_file& f) {
     f.sync();
     return done{};
   }
+
+  // As on Linux, the writes stay readable, but a later sync does not make them durable.
   ++stats_.errors;
   f.resolve_pending(random_);
   return failure{errc::io_failed, "fsync: input/output error (simulated)"};

@@ -32,6 +32,9 @@ bool is_inside_data_directory(std::string_view path) {
          ("/" + std::string{path} + "/").find("/../") == std::string::npos;
 }
 
+/// An open file. It holds the contents, so a removed file stays usable until it is closed. Each
+/// operation that reaches the disk passes disk_access::begin_operation(), where a crash can stop
+/// it.
 class file_port final : public understudy::file {
  public:
   file_port(std::shared_ptr<disk_access> access, std::shared_ptr<stored_file> content,
@@ -71,6 +74,7 @@ class file_port final : public understudy::file {
     return disk->truncate(*content_, size);
   }
   status reserve(std::uint64_t size) override {
+    // Reserve the space by writing zeros, so that a full disk fails here.
     const std::uint64_t end = content_->current.size();
     if (size <= end) return done{};
     return write_at(end, std::vector<std::byte>(static_cast<std::size_t>(size - end)));
@@ -83,6 +87,7 @@ class file_port final : public understudy::file {
   bool writable_;
 };
 
+/// The data directory of one process. Validates each path, and passes the operation to the image.
 class disk_port final : public understudy::disk {
  public:
   explicit disk_port(std::shared_ptr<disk_access> access) : access_(std::move(access)) {}
@@ -93,6 +98,8 @@ class disk_port final : public understudy::disk {
     if (!is_inside_data_directory(path)) return outside_error(path);
     auto* disk = access_->begin_operation();
     if (disk == nullptr) return dead_disk_error();
+
+    // Find the file, or create it if the mode allows that.
     const auto name = normalize_path(path);
     auto content = disk->find(name);
     if (!content) {
@@ -157,18 +164,23 @@ class disk_port final : public understudy::disk {
 }  // namespace
 
 disk_image* disk_access::begin_operation() {
+  // The process has ended, or its power has failed in the middle of a work item.
   if (image_ == nullptr || operations_left_ == 0) return nullptr;
   if (image_->is_shut_down_) {
     ++image_->stats_.errors;
     return nullptr;
   }
+
+  // UINT64_MAX means that fail_after() has set no limit.
   if (operations_left_ != UINT64_MAX) --operations_left_;
   return image_;
 }
 
 disk_space disk_access::space() const {
-  const auto total = image_ == nullptr || image_->is_quota_ ? 0 : image_->capacity();
-  return {total, total == 0 ? 0 : total - std::min(total, image_->used_bytes())};
+  // A total of 0 means that the size is unknown. The node cannot see a quota.
+  if (image_ == nullptr || image_->is_quota_) return {0, 0};
+  const auto total = image_->capacity();
+  return {total, total - std::min(total, image_->used_bytes())};
 }
 
 std::shared_ptr<understudy::disk> make_disk_port(std::shared_ptr<disk_access> access) {

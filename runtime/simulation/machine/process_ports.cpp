@@ -12,6 +12,7 @@ namespace understudy::sim {
 
 namespace {
 
+/// The node's clock as one process sees it. The clock stands still once the process has ended.
 class clock_port final : public understudy::clock {
  public:
   explicit clock_port(std::shared_ptr<incarnation> process) : incarnation_(std::move(process)) {}
@@ -57,6 +58,8 @@ class log_port final : public log_sink {
     if (!incarnation_->alive) return;
     auto& world = *incarnation_->sim;
     if (level == severity::debug && !world.options().debug_logs) return;
+
+    // Format the record as `message name=value ...`.
     std::string text{message};
     for (const auto& field : fields) {
       if (field.name == "event") continue;  // Only classifies a sentence; see recorded_event.
@@ -102,6 +105,7 @@ class busy_heartbeat_port final : public understudy::busy_heartbeat {
   }
 
   void end_handler(const running_work* outer) override {
+    // When a nested scope ends, the time of the outer handler starts again.
     incarnation_->handler_started_at.reset();
     if (outer != nullptr) incarnation_->handler_started_at = incarnation_->sim->now();
   }
@@ -110,6 +114,7 @@ class busy_heartbeat_port final : public understudy::busy_heartbeat {
     std::vector<blocking_handler> found;
     if (!incarnation_->alive) return found;
     auto& sim = *incarnation_->sim;
+    // A slow handler is visible only while it runs, and only if its node's busy heartbeats arrive.
     for (const auto& other : sim.nodes()) {
       if (!other->running()) continue;
       for (const auto& [work, from, until] : other->current_incarnation()->slow_handlers) {
@@ -130,10 +135,13 @@ class busy_heartbeat_port final : public understudy::busy_heartbeat {
     if (!incarnation_->alive || known == known_incarnations_.end()) return {};
     auto& sim = *incarnation_->sim;
     const auto* other = sim.find(id);
-    if (other == nullptr || !other->running() ||
-        sim.network().is_cut(other->index(), incarnation_->node_index))
-      return {};
+
+    // A heartbeat arrives only from the known incarnation of the peer, and over an intact link.
+    if (other == nullptr || !other->running()) return {};
+    if (sim.network().is_cut(other->index(), incarnation_->node_index)) return {};
     if (other->context()->incarnation != known->second) return {};
+
+    // Convert the age of the heartbeat to a time on this node's clock.
     const auto last_busy = other->last_busy_heartbeat();
     return last_busy ? incarnation_->clock->now() - (sim.now() - *last_busy) : time_point{};
   }

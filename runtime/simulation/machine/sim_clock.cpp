@@ -8,8 +8,12 @@ namespace {
 
 constexpr std::int64_t million = 1'000'000;
 
+/// The slowest clock runs at a thousandth of the true rate, so that its timers still fire.
+constexpr std::int64_t drift_ppm_min = -million + 1000;
+
 }  // namespace
 
+// Returns how far this clock has advanced since the virtual time `anchor_virtual_`.
 duration clock_state::elapsed() const {
   auto real = (virtual_now_ - anchor_virtual_).count();
   if (drift_ppm_ == 0) return duration{real};
@@ -32,11 +36,12 @@ std::int64_t clock_state::wall_ms() const {
 }
 
 void clock_state::set_drift(std::int64_t ppm) {
+  // Move the anchors to the present, so that the new rate applies only from now on.
   auto elapsed_time = elapsed();
   anchor_local_ += elapsed_time;
   anchor_wall_ += elapsed_time;
   anchor_virtual_ = virtual_now_;
-  drift_ppm_ = std::clamp(ppm, -million + 1000, million);
+  drift_ppm_ = std::clamp(ppm, drift_ppm_min, million);
 }
 
 void clock_state::jump(std::chrono::milliseconds offset) {
@@ -49,12 +54,15 @@ void clock_state::heal() {
 }
 
 void clock_state::boot(duration uptime) {
-  set_drift(drift_ppm_);
+  set_drift(drift_ppm_);  // Only moves the anchors to the present.
   anchor_local_ = uptime;
 }
 
 duration clock_state::virtual_delay(duration local) const {
   if (drift_ppm_ == 0) return local;
+
+  // Compute `local * million / rate` in two parts, to avoid an overflow. Rounding up keeps a timer
+  // from firing before its deadline.
   auto rate = million + drift_ppm_;
   auto count = local.count();
   return duration{count / rate * million + (count % rate * million + rate - 1) / rate};

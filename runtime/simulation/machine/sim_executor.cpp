@@ -26,6 +26,11 @@ constexpr service_time service_times[lane_count] = {{microseconds{120}, microsec
 constexpr double slow_probability = 0.02;
 constexpr int slow_factor = 12;
 
+/// The probability that try_run_inline() queues a work item although it could run it at once.
+constexpr double queue_anyway_probability = 0.5;
+/// The probability that run_blocking() runs a work item twice.
+constexpr double second_run_probability = 0.25;
+
 /// Returns the number of disk operations that an interrupted work item completes before a crash.
 /// Small numbers are favored, so that crashes also interrupt short work items.
 std::uint64_t operations_before_crash(random_stream& random) {
@@ -50,7 +55,9 @@ struct running_job : std::enable_shared_from_this<running_job> {
     schedule(delay, task{[self = shared_from_this()] { self->run(); }});
   }
   void run() {
-    if (!work) return;
+    if (!work) return;  // Both the job's duration and a stop request schedule this function.
+
+    // The time that the job passes to simulate_work() delays only its callback.
     duration extra{};
     process->blocking_time = &extra;
     std::exchange(work, nullptr)();
@@ -71,6 +78,8 @@ void executor_port::run(understudy::lane target_lane, std::function<void()> work
   auto index = static_cast<std::size_t>(target_lane);
   auto& items = lanes_[index].items;
   items.push_back({std::move(work), std::move(receiver), std::move(callback)});
+
+  // A lane runs one work item at a time. finish_item() starts the next one.
   if (items.size() == 1) start_item(index);
 }
 
@@ -79,8 +88,12 @@ void executor_port::try_run_inline(understudy::lane target_lane, std::function<v
   if (!incarnation_->alive) return;
   const bool idle =
       lanes_[static_cast<std::size_t>(target_lane)].items.empty() && !image_.hanging();
-  if (!idle || random_.bernoulli(0.5))
-    return run(target_lane, std::move(work), std::move(receiver), std::move(callback));
+
+  // Callers must work with both paths, so an idle lane takes either at random.
+  if (!idle || random_.bernoulli(queue_anyway_probability)) {
+    run(target_lane, std::move(work), std::move(receiver), std::move(callback));
+    return;
+  }
   work();
   post(receiver, std::move(callback));
 }
@@ -91,6 +104,8 @@ void executor_port::run_blocking(std::function<void()> work, caf::actor receiver
   const auto schedule = [&](duration after, task step) {
     incarnation_->sim->schedule_timer(*incarnation_, after, receiver, std::move(step));
   };
+
+  // One run of the work item. The time that it passes to simulate_work() is collected in `length`.
   struct progress {
     std::optional<duration> length;  ///< What the last run passed to simulate_work().
     bool has_ended = false;
@@ -102,16 +117,25 @@ void executor_port::run_blocking(std::function<void()> work, caf::actor receiver
     work();
     process->blocking_time = nullptr;
   }};
+
+  // The last step runs the callback, after the time that the work item has asked for.
+  task finish{[process = incarnation_.get(), item, run, receiver, callback = std::move(callback)] {
+    if (!item->length) run();  // The timers of a busy process can overtake each other.
+    item->has_ended = true;
+    if (*item->length == duration{})
+      callback();
+    else
+      process->sim->schedule_timer(*process, *item->length, receiver, callback);
+  }};
+
+  // Schedule one or two runs, and then the last step, each after a random delay.
   auto elapsed = delay();
   schedule(elapsed, run);
-  if (random_.bernoulli(0.25)) schedule(elapsed += delay(), run);
-  schedule(elapsed + delay(), task{[process = incarnation_.get(), item, run, receiver,
-                                    callback = std::move(callback)] {
-             if (!item->length) run();  // The timers of a busy process can overtake each other.
-             item->has_ended = true;
-             if (*item->length == duration{}) return callback();
-             process->sim->schedule_timer(*process, *item->length, receiver, callback);
-           }});
+  if (random_.bernoulli(second_run_probability)) {
+    elapsed += delay();
+    schedule(elapsed, run);
+  }
+  schedule(elapsed + delay(), std::move(finish));
 }
 
 void executor_port::run_job(application_job submitted, caf::actor receiver, task callback) {
@@ -121,6 +145,8 @@ void executor_port::run_job(application_job submitted, caf::actor receiver, task
   started->receiver = receiver.address();
   started->work = std::move(submitted.work);
   started->callback = std::move(callback);
+
+  // The job runs at the end of its duration, or as soon as its token is stopped.
   const auto& duration_of = incarnation_->sim->hooks().job_duration;
   started->run_after(duration_of ? std::max(duration_of(incarnation_->name, submitted.actor), {})
                                  : thread_delay(random_));
@@ -130,15 +156,21 @@ void executor_port::run_job(application_job submitted, caf::actor receiver, task
 std::vector<duration> executor_port::run_parallel(const parallel_work& items) {
   std::vector<duration> lengths(items.count);
   for (std::size_t first = 0; first < items.count; first += threads()) {
+    // Shuffle the items of this round by inserting each at a random position.
     std::vector<std::size_t> round;
     for (auto item = first; item < std::min(first + threads(), items.count); ++item)
       round.insert(round.begin() + static_cast<int>(random_.between(0, round.size())), item);
+
+    // Run the items, and collect the time that each passes to simulate_work().
     for (const auto item : round) {
       incarnation_->blocking_time = &lengths[item];
       items.run(item);
       incarnation_->blocking_time = nullptr;
     }
-    for (duration elapsed{}; const auto item : round) {
+
+    // The items run side by side, so each adds only the time by which it outlasts the earlier ones.
+    duration elapsed{};
+    for (const auto item : round) {
       items.supervise(item, [&] { simulate_work(std::max(lengths[item] - elapsed, duration{})); });
       elapsed = std::max(elapsed, lengths[item]);
     }
@@ -146,6 +178,7 @@ std::vector<duration> executor_port::run_parallel(const parallel_work& items) {
   return lengths;
 }
 
+// Schedules the end of the oldest work item of the lane, after a random service time.
 void executor_port::start_item(std::size_t lane_index) {
   auto length = random_.between(service_times[lane_index].min, service_times[lane_index].max);
   if (random_.bernoulli(slow_probability)) length *= slow_factor;
@@ -168,12 +201,15 @@ void executor_port::finish_item(std::size_t lane_index) {
 }
 
 void executor_port::resume_parked() {
-  for (std::size_t i = 0; i < lanes_.size(); ++i)
-    if (std::exchange(lanes_[i].parked, false))
-      incarnation_->sim->schedule_disk_item(*incarnation_, i, duration{0});
+  for (std::size_t i = 0; i < lanes_.size(); ++i) {
+    if (!lanes_[i].parked) continue;
+    lanes_[i].parked = false;
+    incarnation_->sim->schedule_disk_item(*incarnation_, i, duration{0});
+  }
 }
 
 void executor_port::crash() {
+  // The oldest work item of each lane was running. Only its first disk operations take effect.
   for (auto& lane : lanes_) {
     if (lane.items.empty()) continue;
     incarnation_->disk->fail_after(operations_before_crash(random_));

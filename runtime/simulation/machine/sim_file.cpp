@@ -10,6 +10,7 @@ namespace understudy::sim {
 
 namespace {
 
+/// The unit that a disk writes atomically.
 constexpr std::uint64_t sector_bytes = 512;
 
 // Returns true if all bytes are zero. Comparing the buffer with itself at an offset of one byte
@@ -35,6 +36,8 @@ std::size_t sparse_bytes::read(std::uint64_t offset, std::span<std::byte> buffer
   if (offset >= size_) return 0;
   const auto count =
       static_cast<std::size_t>(std::min<std::uint64_t>(buffer.size(), size_ - offset));
+
+  // Copy page by page. A missing page reads as zeros.
   for (std::size_t done = 0; done < count;) {
     const auto position = offset + done;
     const auto in_page = static_cast<std::size_t>(position % page_bytes);
@@ -51,6 +54,8 @@ std::size_t sparse_bytes::read(std::uint64_t offset, std::span<std::byte> buffer
 
 void sparse_bytes::write(std::uint64_t offset, std::span<const std::byte> bytes) {
   if (offset + bytes.size() > size_) resize(offset + bytes.size());
+
+  // Copy page by page. A missing page is allocated only for bytes other than zeros.
   for (std::size_t done = 0; done < bytes.size();) {
     const auto position = offset + done;
     const auto in_page = static_cast<std::size_t>(position % page_bytes);
@@ -65,6 +70,8 @@ void sparse_bytes::write(std::uint64_t offset, std::span<const std::byte> bytes)
 
 void sparse_bytes::zero(std::uint64_t offset, std::uint64_t count) {
   if (offset + count > size_) resize(offset + count);
+
+  // A missing page is zero already.
   while (count > 0) {
     const auto in_page = static_cast<std::size_t>(offset % page_bytes);
     const auto chunk_size = std::min<std::uint64_t>(count, page_bytes - in_page);
@@ -90,6 +97,7 @@ void sparse_bytes::flip_bit(std::uint64_t offset, unsigned bit) {
 }
 
 void stored_file::write(std::uint64_t offset, std::span<const std::byte> bytes) {
+  // Keep a run of zeros as a length, because logs preallocate megabytes of them.
   if (all_zero(bytes)) {
     current.zero(offset, bytes.size());
     pending.push_back({.offset = offset, .zeros = bytes.size()});
@@ -119,16 +127,20 @@ void stored_file::make_durable(const change& c) {
 }
 
 std::uint64_t stored_file::resolve_pending(random_stream& random) {
-  std::uint64_t torn = 0;
+  std::uint64_t torn_count = 0;
   for (const auto& each : pending) {
-    const auto result = random.between(0, 2);  // 0 means lost, 1 means kept, and 2 means torn.
-    if (result == 1) make_durable(each);
-    if (result != 2 || each.is_resize) continue;
-    ++torn;
-    write_torn(each, random);
+    // A change of the size is atomic, so it is lost instead of torn.
+    enum class fate { lost, kept, torn };
+    const auto drawn = static_cast<fate>(random.between(0, 2));
+    if (drawn == fate::kept) {
+      make_durable(each);
+    } else if (drawn == fate::torn && !each.is_resize) {
+      ++torn_count;
+      write_torn(each, random);
+    }
   }
   pending.clear();
-  return torn;
+  return torn_count;
 }
 
 std::uint64_t stored_file::lose_unsynced(random_stream& random) {
@@ -137,6 +149,7 @@ std::uint64_t stored_file::lose_unsynced(random_stream& random) {
   return torn;
 }
 
+// Makes a random subset of the sectors of `c` durable. A disk may write sectors in any order.
 void stored_file::write_torn(const change& c, random_stream& random) {
   const std::span<const std::byte> bytes{c.bytes};
   const auto size = c.zeros > 0 ? c.zeros : bytes.size();
@@ -144,14 +157,12 @@ void stored_file::write_torn(const change& c, random_stream& random) {
     // Sector boundaries are aligned to the file offset, not to the start of the write.
     const auto in_sector = (c.offset + done) % sector_bytes;
     const auto chunk_size = std::min(size - done, sector_bytes - in_sector);
-    if (!random.bernoulli(0.5)) {
-      done += chunk_size;
-      continue;
+    if (random.bernoulli(0.5)) {
+      if (c.zeros > 0)
+        durable.zero(c.offset + done, chunk_size);
+      else
+        durable.write(c.offset + done, bytes.subspan(done, chunk_size));
     }
-    if (c.zeros > 0)
-      durable.zero(c.offset + done, chunk_size);
-    else
-      durable.write(c.offset + done, bytes.subspan(done, chunk_size));
     done += chunk_size;
   }
 }

@@ -15,9 +15,12 @@ namespace understudy::sim {
 
 namespace {
 
+/// send() returns errc::overloaded if a link would have more bytes in flight.
 constexpr std::uint64_t inflight_bytes_max = 64u << 20;
-// Real links split larger frames into fragments.
+/// Real links split larger frames into fragments.
 constexpr std::size_t small_bytes_max = 64u << 10;
+/// The share of the frames that the fault `delay_spikes` delays.
+constexpr double delay_spike_probability = 0.02;
 
 bool contains(const sim_network::node_names& group, const std::string& name) {
   return std::find(group.begin(), group.end(), name) != group.end();
@@ -67,6 +70,7 @@ sim_network::sim_network(world& sim) : world_(sim) {}
 sim_network::~sim_network() = default;
 
 void sim_network::grow(std::size_t nodes) {
+  // The links form a matrix, so a further node changes the index of the existing ones.
   std::vector<std::unique_ptr<link>> new_links(nodes * nodes);
   for (std::size_t from = 0; from < nodes; ++from) {
     for (std::size_t to = 0; to < nodes; ++to) {
@@ -198,12 +202,16 @@ void sim_network::heal() {
   for_each_rule([](link_rules& rules) {
     rules.cut = false;
     rules.extra_delay = {};
-    rules.loss = rules.duplicate = rules.reorder = rules.corrupt = 0;
+    rules.loss = 0;
+    rules.duplicate = 0;
+    rules.reorder = 0;
+    rules.corrupt = 0;
   });
   // Frames that are already held by a clog keep their scheduled arrival times. New frames may
   // overtake the held frames.
   for (auto& each : links_) {
-    each->cut_until = each->clogged_until = duration{0};
+    each->cut_until = duration{0};
+    each->clogged_until = duration{0};
     each->queues = {};
   }
   bursts_ = {};
@@ -238,6 +246,8 @@ errc sim_network::send(std::size_t from, node_id to, const frame& f) {
   if (receiver == nullptr) return errc::unreachable;
   auto& l = link_at(from, receiver->index());
   ++l.stats.sent;
+
+  // The sender learns of a receiver that is down, and of a link that is full.
   if (!receiver->running()) {
     ++l.stats.rejected;
     return errc::unreachable;
@@ -246,6 +256,8 @@ errc sim_network::send(std::size_t from, node_id to, const frame& f) {
     ++l.stats.rejected;
     return errc::overloaded;
   }
+
+  // A cut link and random loss drop the frame without the sender's knowledge.
   if (is_cut(l)) {
     ++l.stats.cut;
     notify_observer(from, receiver->index(), f, {}, frame_event::outcome::cut);
@@ -256,11 +268,13 @@ errc sim_network::send(std::size_t from, node_id to, const frame& f) {
     notify_observer(from, receiver->index(), f, {}, frame_event::outcome::lost);
     return errc::none;
   }
+
+  // Deliver the frame, and sometimes a second copy, which is exempt from FIFO order.
   const auto in_order = !l.random.bernoulli(with_burst(fault_kind::reorder, l.rules.reorder));
   schedule_delivery(l, from, receiver->index(), f, in_order);
   if (l.random.bernoulli(with_burst(fault_kind::duplicate, l.rules.duplicate))) {
     ++l.stats.duplicated;
-    schedule_delivery(l, from, receiver->index(), f, false);
+    schedule_delivery(l, from, receiver->index(), f, /*in_order=*/false);
   }
   return errc::none;
 }
@@ -283,13 +297,17 @@ void sim_network::notify_observer(std::size_t from, std::size_t to, const frame&
       {from, to, f.type(), f.size(), world_.now(), world_.now() + latency, result, f.head().to});
 }
 
+// Returns the time until `bytes` have left the sender, and occupies `queue` for that time.
 duration sim_network::queueing_delay(const link& l, frame_queue& queue, std::size_t bytes) const {
   const auto now = world_.now();
+  // A frame waits for the earlier frames of its queue, and for all earlier small frames.
   const auto departure_at_rate = [&](double rate) {
     const auto seconds = static_cast<double>(bytes) / rate;
     return std::max({now, l.queues.small_queue().busy_until, queue.busy_until}) +
            duration{static_cast<std::int64_t>(seconds * 1e9)};
   };
+
+  // The link's own bandwidth always applies. A throttle holds a frame at most until it ends.
   auto departure = now;
   if (l.rules.bytes_per_second > 0)
     departure = departure_at_rate(static_cast<double>(l.rules.bytes_per_second));
@@ -301,6 +319,7 @@ duration sim_network::queueing_delay(const link& l, frame_queue& queue, std::siz
   return departure - now;
 }
 
+// Draws the time that a frame spends on the wire, including all injected delays.
 duration sim_network::propagation_delay(link& l) const {
   const auto from_ms = [](double ms) { return duration{static_cast<std::int64_t>(ms * 1e6)}; };
   const auto max = std::max(l.rules.delay_max, from_ms(burst_amount(fault_kind::delay)));
@@ -312,12 +331,15 @@ duration sim_network::propagation_delay(link& l) const {
     delay += median * halvings + l.random.between(duration{0}, median);
   }
   if (const auto spike = from_ms(burst_amount(fault_kind::delay_spikes)); spike > duration{0})
-    if (l.random.bernoulli(0.02)) delay += spike;
+    if (l.random.bernoulli(delay_spike_probability)) delay += spike;
   return delay;
 }
 
+// Returns the time from now until `f` arrives.
 duration sim_network::travel_time(link& l, const frame& f, bool in_order) {
   const auto now = world_.now();
+
+  // Choose the queue. The fault `hold_large` changes the size from which a frame counts as large.
   const auto hold_threshold = burst_amount(fault_kind::hold_large);
   auto& queue = l.queues.queue_for(
       f, hold_threshold > 0 ? static_cast<std::size_t>(hold_threshold) : small_bytes_max, now);
@@ -327,11 +349,18 @@ duration sim_network::travel_time(link& l, const frame& f, bool in_order) {
   const auto factor = in_order ? 1 : static_cast<int>(l.random.between(1, 4));
   const auto delay = propagation_delay(l) * factor;
   auto arrival = std::max(departure + delay, l.clogged_until);
+
+  // A large frame waits for the end of `hold_large`, and never overtakes a small frame.
   if (l.queues.is_large(queue)) {
     const auto& hold = bursts_[static_cast<std::size_t>(fault_kind::hold_large)];
     arrival = std::max({arrival, hold.until, l.queues.small_queue().last_arrival});
   }
-  if (in_order) arrival = queue.last_arrival = std::max(arrival, queue.last_arrival);
+
+  // Keep FIFO order: the frame arrives no earlier than the previous one of its queue.
+  if (in_order) {
+    arrival = std::max(arrival, queue.last_arrival);
+    queue.last_arrival = arrival;
+  }
   l.queues.record_sent(queue, f, arrival);
   return arrival - now;
 }
@@ -340,6 +369,8 @@ void sim_network::on_arrival(std::size_t from, std::size_t to, frame f, bool dam
   auto& l = link_at(from, to);
   auto& receiver = *world_.nodes()[to];
   l.inflight_bytes -= f.size();
+
+  // The receiver or the link may have failed while the frame was in flight.
   if (!receiver.running()) {
     ++l.stats.receiver_down;
   } else if (is_cut(l)) {
@@ -354,16 +385,23 @@ void sim_network::on_arrival(std::size_t from, std::size_t to, frame f, bool dam
 void sim_network::on_dropped(std::size_t from, std::size_t to, const frame& f, bool is_unsent) {
   auto& l = link_at(from, to);
   l.inflight_bytes -= f.size();
-  ++(is_unsent ? l.stats.lost : l.stats.receiver_down);
-  if (is_unsent) l.queues = {};  // The frame must not delay those of the sender's next process.
+  if (is_unsent) {
+    ++l.stats.lost;
+    l.queues = {};  // The frame must not delay those of the sender's next process.
+  } else {
+    ++l.stats.receiver_down;
+  }
 }
 
 void sim_network::deliver_damaged(link& l, node& receiver, const frame& f) {
+  // Serialize the frame as a real link would, and damage the bytes.
   std::vector<char> stream;
   append_frame(stream, f);
   const auto bytes = std::as_writable_bytes(std::span{stream});
   flip_random_bits(bytes, l.random);
   ++l.stats.corrupted;
+
+  // The real decoder must reject them.
   wire_reader reader;
   auto arrived = false;
   auto on_frame = [&](const frame&) { arrived = true; };
@@ -377,10 +415,12 @@ void sim_network::deliver_frame(link& l, node& receiver, frame f) {
   ++l.stats.delivered;
   const auto deliver = [&] {
     const auto& process = *receiver.current_incarnation();
-    if (const auto to = process.context->registry->receiver(f.head().to))
-      return post(to, std::move(f));
-    ++l.stats.no_receiver;
-    report_dropped(*process.context, f, "no_receiver");
+    if (const auto to = process.context->registry->receiver(f.head().to)) {
+      post(to, std::move(f));
+    } else {
+      ++l.stats.no_receiver;
+      report_dropped(*process.context, f, "no_receiver");
+    }
   };
   // std::cref avoids a heap allocation in std::function for each frame.
   receiver.run_iteration(std::cref(deliver));

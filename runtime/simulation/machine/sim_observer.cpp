@@ -17,6 +17,7 @@ namespace {
 /// The timeline omits the fields of a larger message, which would not fit a line.
 constexpr std::size_t shown_words_max = 24;
 
+/// Returns a text such as `(id = 7)`.
 std::string describe_fields(capnp::StructSchema type, capnp::AnyPointer::Reader body) try {
   if (body.targetSize().wordCount > shown_words_max) return "(...)";
   return kj::str(body.getAs<capnp::DynamicStruct>(type)).cStr();
@@ -35,6 +36,7 @@ std::string describe_call(const detail::call_request& request) {
          receiver;
 }
 
+/// Returns the outcome as text. Shows the fields of a reply that is short and of a known type.
 std::string describe_outcome(capnp::StructSchema reply_type, const call_outcome& result) {
   switch (result.kind) {
     case outcome_kind::rejected: return "rejected: " + result.text;
@@ -43,10 +45,12 @@ std::string describe_outcome(capnp::StructSchema reply_type, const call_outcome&
     case outcome_kind::cancelled: return "cancelled: " + result.text;
     case outcome_kind::done: break;
   }
+
   std::array<capnp::word, shown_words_max> words{};
-  if (reply_type == capnp::StructSchema{} || result.reply.empty() ||
-      result.reply.size() > sizeof words)
-    return "done";
+  const bool has_reply = reply_type != capnp::StructSchema{} && !result.reply.empty();
+  if (!has_reply || result.reply.size() > sizeof words) return "done";
+
+  // Copy the reply, because the reader needs aligned words.
   std::memcpy(static_cast<void*>(words.data()), result.reply.data(), result.reply.size());
   try {
     capnp::FlatArrayMessageReader reply{kj::arrayPtr(words.data(), words.size())};
@@ -73,11 +77,15 @@ void observer_port::on_actor_started(const std::string& name, const caf::actor& 
 
 void observer_port::on_actor_ended(const std::string& name, const caf::actor_addr& actor,
                                    const caf::error& reason) {
+  // A replacement may have registered under the same name already.
   if (const auto found = actors_.find(name); found != actors_.end() && found->second == actor)
     actors_.erase(found);
+
+  // A normal exit, a shutdown and a kill are no failures of the application.
   const auto process = live_process();
-  if (process && reason && reason != caf::exit_reason::kill &&
-      reason != caf::exit_reason::user_shutdown)
+  const bool has_failed =
+      reason && reason != caf::exit_reason::kill && reason != caf::exit_reason::user_shutdown;
+  if (process && has_failed)
     on_exception("the actor " + name, exit_reason_text(process->sim->system(), reason));
 }
 
@@ -91,7 +99,9 @@ void observer_port::on_exception(const std::string& source, const std::string& c
 outcome_handler observer_port::trace_call(std::string_view caller,
                                           const detail::call_request& request,
                                           outcome_handler callback) {
-  auto label = fmt::format("call {} of {}: ", ++call_count_, caller);
+  // The number ties the line of the call to the later line of its outcome.
+  ++call_count_;
+  auto label = fmt::format("call {} of {}: ", call_count_, caller);
   log_call(label + describe_call(request));
   return [self = shared_from_this(), label = std::move(label), reply_type = request.reply,
           callback = std::move(callback)](call_outcome result) {

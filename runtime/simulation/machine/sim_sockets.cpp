@@ -14,23 +14,29 @@ struct pipe : std::enable_shared_from_this<pipe> {
   std::shared_ptr<incarnation> process;  ///< Null if the node was down.
   std::optional<random_stream> random;   ///< Unset if the connection is exact.
   byte_stream* node_end = nullptr;
-  std::string sent, unread, received;
+  std::string sent;      ///< The bytes from the client that the node has not read yet.
+  std::string unread;    ///< The bytes from the node that wait while the client is not reading.
+  std::string received;  ///< The bytes that the client has read.
   std::size_t single_bytes = 0;  ///< So many of the next bytes of `sent` arrive one by one.
   bool has_input_ended = false;
   bool is_closed = false;
   bool is_reading = true;
 
   bool is_open() const { return process && process->alive && !is_closed; }
+  /// Runs `event` in the node's process, after a short random delay unless the connection is exact.
   void schedule(std::function<void()> event, bool at_once = false) {
     if (!process || !process->alive) return;
     const auto delay =
         random && !at_once ? random->between({}, std::chrono::milliseconds{1}) : duration{};
     process->sim->schedule_timer(*process, delay, process->root, task{std::move(event)});
   }
+  /// Tells the node's end that it may write, and whether it has anything to read.
   void notify_node(bool at_once = false) {
     const auto notify = [self = shared_from_this()] {
-      if (const auto on_ready = self->node_end ? self->node_end->on_ready : nullptr)
-        on_ready(!self->sent.empty() || self->has_input_ended);
+      if (self->node_end == nullptr) return;
+      // Call a copy, because the callback may destroy the stream.
+      const auto on_ready = self->node_end->on_ready;
+      if (on_ready) on_ready(!self->sent.empty() || self->has_input_ended);
     };
     schedule(notify, at_once);
   }
@@ -38,6 +44,7 @@ struct pipe : std::enable_shared_from_this<pipe> {
 
 namespace {
 
+/// The node's end of a connection.
 class piped_stream final : public byte_stream {
  public:
   explicit piped_stream(std::shared_ptr<pipe> shared) : pipe_(std::move(shared)) {
@@ -51,10 +58,17 @@ class piped_stream final : public byte_stream {
 
   input read(std::size_t bytes_max) override {
     if (pipe_->sent.empty()) return {.has_ended = pipe_->has_input_ended};
-    if (pipe_->single_bytes > 0)
-      --pipe_->single_bytes, bytes_max = 1;
-    else if (auto& random = pipe_->random)  // Short pieces split even a short header.
-      bytes_max = random->between(1, random->bernoulli(0.5) ? 8 : bytes_max);
+
+    // Return the bytes in pieces, as TCP may.
+    if (pipe_->single_bytes > 0) {
+      --pipe_->single_bytes;
+      bytes_max = 1;
+    } else if (auto& random = pipe_->random) {
+      // Short pieces split even a short header.
+      constexpr std::size_t short_piece_max = 8;
+      const auto piece_max = random->bernoulli(0.5) ? short_piece_max : bytes_max;
+      bytes_max = random->between(1, piece_max);
+    }
     piece_ = pipe_->sent.substr(0, bytes_max);
     pipe_->sent.erase(0, bytes_max);
     pipe_->notify_node(/*at_once=*/pipe_->single_bytes > 0);
@@ -63,8 +77,13 @@ class piped_stream final : public byte_stream {
   std::optional<std::size_t> write(std::string_view bytes) override {
     constexpr std::size_t window_bytes = 4u << 10;
     if (!pipe_->is_open()) return std::nullopt;
-    if (!pipe_->is_reading) bytes = bytes.substr(0, window_bytes - pipe_->unread.size());
-    (pipe_->is_reading ? pipe_->received : pipe_->unread) += bytes;
+    if (pipe_->is_reading) {
+      pipe_->received += bytes;
+    } else {
+      // A client that does not read takes only what fits into its receive window.
+      bytes = bytes.substr(0, window_bytes - pipe_->unread.size());
+      pipe_->unread += bytes;
+    }
     return bytes.size();
   }
   void shut_down() override { pipe_->is_closed = true; }
@@ -75,6 +94,7 @@ class piped_stream final : public byte_stream {
   std::string piece_;
 };
 
+/// Keeps the listeners of one process. A client finds a listener by its key, and not by an address.
 struct sockets_port final : sockets {
   using acceptor = std::function<void(std::unique_ptr<byte_stream>)>;
   struct listener final : stream_listener {
@@ -107,11 +127,14 @@ namespace understudy {
 simulated_connection::simulated_connection(sim::node& host, const std::string& key, bool is_exact,
                                            const std::string& address)
     : pipe_(std::make_shared<sim::pipe>()) {
-  if (!host.running()) return;
+  if (!host.running()) return;  // The connection is never open.
   const auto& ports = host.context()->ports;
   auto& port = static_cast<sim::sockets_port&>(*ports.sockets);
   pipe_->process = port.process.lock();
   if (!is_exact) pipe_->random.emplace(ports.random->next());
+
+  // The node accepts the connection in an event of its own. If nothing listens, the stream is
+  // destroyed, which closes the connection.
   pipe_->schedule([shared = pipe_, listening = port.acceptors[key], address] {
     auto stream = std::make_unique<sim::piped_stream>(shared);
     stream->peer = to_string(endpoint{address, 50'000});
@@ -121,8 +144,9 @@ simulated_connection::simulated_connection(sim::node& host, const std::string& k
 
 void simulated_connection::send(std::string_view bytes) const {
   // Random pieces alone would rarely end at the one place that a parser gets wrong.
+  constexpr std::size_t single_byte_run = 256;
   if (pipe_->random && pipe_->sent.empty())
-    pipe_->single_bytes = pipe_->random->bernoulli(0.6) ? 256 : 0;
+    pipe_->single_bytes = pipe_->random->bernoulli(0.6) ? single_byte_run : 0;
   if (is_open() && !pipe_->has_input_ended) pipe_->sent += bytes;
   pipe_->notify_node();
 }
@@ -143,7 +167,7 @@ void simulated_connection::set_reading(bool is_reading) const {
 
 void simulated_connection::close(bool still_reads) const {
   pipe_->has_input_ended = true;
-  pipe_->is_closed |= !still_reads;
+  if (!still_reads) pipe_->is_closed = true;
   pipe_->notify_node();
 }
 

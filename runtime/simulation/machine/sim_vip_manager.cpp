@@ -38,12 +38,18 @@ class sim_vip_manager final : public vip_manager {
   }
 
   void acquire(time_point until, caf::actor receiver, status_callback callback) override {
-    if (until <= ports_.clock->now())
-      return reply(std::move(receiver), std::move(callback),
-                   failure{errc::io_failed, "the address lifetime has already expired"});
-    if (tracker_.failing_.contains(node_))
-      return reply(std::move(receiver), std::move(callback),
-                   failure{errc::io_failed, "the kernel rejects the address"});
+    if (until <= ports_.clock->now()) {
+      reply(std::move(receiver), std::move(callback),
+            failure{errc::io_failed, "the address lifetime has already expired"});
+      return;
+    }
+    if (tracker_.failing_.contains(node_)) {
+      reply(std::move(receiver), std::move(callback),
+            failure{errc::io_failed, "the kernel rejects the address"});
+      return;
+    }
+
+    // The node holds the addresses from now on, although it learns that only later.
     tracker_.latest_hold_[node_] = tracker_.holds_.size();
     tracker_.holds_.push_back({node_, tracker_.now(), virtual_time(until), false});
     reply(std::move(receiver), std::move(callback), done{});
@@ -57,6 +63,8 @@ class sim_vip_manager final : public vip_manager {
   void release(caf::actor receiver, status_callback callback) override {
     // A crashed process cannot release the addresses.
     if (!is_alive()) return;
+
+    // The node keeps the addresses for a short time, and can no longer renew them.
     const auto delay = random_delay();
     if (auto* hold = current_hold()) {
       hold->to = std::min(hold->to, tracker_.now() + delay);
@@ -72,16 +80,17 @@ class sim_vip_manager final : public vip_manager {
   void announce() override {}
 
   void probe(duration wait, caf::actor receiver, probe_callback callback) override {
-    ports_.clock->after(wait, std::move(receiver), task{[this, callback = std::move(callback)] {
-                          std::vector<hardware_address> found;
-                          if (tracker_.conflicting_host)
-                            found.push_back(*tracker_.conflicting_host);
-                          callback(found);
-                        }});
+    task report{[this, callback = std::move(callback)] {
+      std::vector<hardware_address> found;
+      if (tracker_.conflicting_host) found.push_back(*tracker_.conflicting_host);
+      callback(found);
+    }};
+    ports_.clock->after(wait, std::move(receiver), std::move(report));
   }
 
   const std::vector<ip_prefix>& addresses() const override { return simulated_addresses(); }
   hardware_address mac_address() const override {
+    // The first byte 2 marks a locally administered address. The node's id gives the other bytes.
     const auto id = node_id_of(node_).value;
     hardware_address address{2};
     for (std::size_t i = 1; i < address.size(); ++i)
@@ -91,10 +100,12 @@ class sim_vip_manager final : public vip_manager {
   bool is_link_up() const override { return !tracker_.disconnected_.contains(node_); }
 
  private:
+  /// Returns true if the process that owns this port still runs.
   bool is_alive() const {
     const auto running = tracker_.sim_->node(node_).context();
     return running && running->incarnation == incarnation_;
   }
+  /// Returns the interval in which this node holds the addresses now, or null.
   vip_tracker::hold_interval* current_hold() {
     const auto it = tracker_.latest_hold_.find(node_);
     if (it == tracker_.latest_hold_.end()) return nullptr;
@@ -122,6 +133,7 @@ class sim_vip_manager final : public vip_manager {
 };
 
 std::shared_ptr<vip_manager> vip_tracker::make_manager(const node_ptr& node) {
+  // A new process begins without the addresses of its predecessor.
   if (const auto it = latest_hold_.find(node->name); it != latest_hold_.end()) {
     auto& hold = holds_[it->second];
     hold.to = std::min(hold.to, now());
@@ -136,9 +148,17 @@ void vip_tracker::inject_event(const std::string& node, const vip_event& event) 
 }
 
 void vip_tracker::set_link_up(const std::string& node, bool is_up) {
-  if (is_up ? disconnected_.erase(node) == 0 : !disconnected_.insert(node).second) return;
-  inject_event(node, is_up ? vip_event{vip_event_kind::link_up, "the network link is up"}
-                           : vip_event{vip_event_kind::link_down, "the network link is down"});
+  // Only a change of the state is an event.
+  const bool was_up = !disconnected_.contains(node);
+  if (is_up == was_up) return;
+
+  if (is_up) {
+    disconnected_.erase(node);
+    inject_event(node, vip_event{vip_event_kind::link_up, "the network link is up"});
+  } else {
+    disconnected_.insert(node);
+    inject_event(node, vip_event{vip_event_kind::link_down, "the network link is down"});
+  }
 }
 
 void vip_tracker::set_acquire_fails(const std::string& node, bool fails) {

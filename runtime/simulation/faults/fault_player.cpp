@@ -281,7 +281,7 @@ void crash_one_actor(world& sim, const fault& f) {
     }
   }
 
-  // The lowest lot loses.
+  // The actor with the lowest lot crashes.
   if (!by_lot.empty()) {
     const auto& [host, actor] = by_lot.begin()->second;
     crash_actor(*host, actor);

@@ -120,7 +120,8 @@ node* foreign_cluster::resolve_receiver(const node& from, node_id to) const {
     return accepts_handshake(*member, from) ? member : nullptr;
   }
 
-  // A foreign node reaches its target if the target accepts it, and otherwise only its own cluster.
+  // A foreign node reaches its target only if the target accepts it. Any other id means a node of
+  // its own cluster.
   if (member->name() == from.foreign()->target_node)
     return accepted_node(*member, from.id()) != nullptr ? member : nullptr;
   return find_node(to, world_.find(from.foreign()->target_node));

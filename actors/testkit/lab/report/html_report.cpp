@@ -203,7 +203,7 @@ void replace_placeholder(std::string& page, std::string_view placeholder, std::s
 std::string to_html(const comparison& result, const std::string& setup_text) {
   std::string page{data_file("report/page.html")};
 
-  // Each call replaces the first occurrence of its placeholder.
+  // Fill the page from its end, so that inserted text is never mistaken for a placeholder.
   replace_placeholder(page, "@script@", data_file("report/page.js"));
   replace_placeholder(page, "@data@", json_of(result, setup_text));
   replace_placeholder(page, "@style@", data_file("report/page.css"));

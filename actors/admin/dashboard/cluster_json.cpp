@@ -24,6 +24,7 @@ constexpr std::size_t charted_types_max = 16;
 constexpr std::size_t reported_text_bytes_max = 512;
 constexpr std::size_t listed_status_bytes_max = 4u << 20;
 
+/// Returns a bounded copy of a text from a report, which is untrusted input.
 std::string reported_text(capnp::Text::Reader text) {
   return {text.begin(), std::min(text.size(), reported_text_bytes_max)};
 }
@@ -34,6 +35,7 @@ unsigned count_of(const auto& items) {
 
 // -- Requests
 
+/// Returns a quantile of the latency in microseconds, or NaN if no latency was measured.
 double quantile_us(const request_stats& stats, double fraction) {
   const auto latency = stats.latency.quantile(fraction);
   return latency ? static_cast<double>(*latency / std::chrono::microseconds{1}) : std::nan("");
@@ -73,16 +75,21 @@ struct request_window {
   const std::int64_t first;
 };
 
+/// Writes one chart: a value for each second of `window`. A null `only` sums up all request types.
 void write_series(document::Series::Builder out, const request_window& window,
                   const request_label* only) {
   out.setService(only ? only->service : "");
   out.setType(only ? only->type : "");
+
+  // One list for each kind of result, in the order of `request_stats::results`, and two for the
+  // latency.
   const auto seconds = static_cast<unsigned>(window.end - window.first);
   std::array counts{out.initDone(seconds), out.initRejected(seconds), out.initUnavailable(seconds),
                     out.initUnknown(seconds), out.initError(seconds)};
   static_assert(counts.size() == request_result_names.size());
   auto p50 = out.initP50Micros(seconds);
   auto p99 = out.initP99Micros(seconds);
+
   request_stats total;
   for (unsigned i = 0; i < seconds; ++i) {
     const auto sum = window.sum(window.first + i, window.first + i + 1, only);
@@ -104,6 +111,7 @@ void write_availability(document::Availability::Builder out, const cluster_snaps
 }
 
 void write_request_history(document::Requests::Builder out, const request_window& window) {
+  // Only the most frequent types get a chart of their own.
   std::map<request_label, std::uint64_t> frequencies;
   for (const auto& [second, table] : window.history)
     if (second >= window.first && second < window.end)
@@ -112,10 +120,11 @@ void write_request_history(document::Requests::Builder out, const request_window
                                                              frequencies.end()};
   std::ranges::stable_sort(types, std::greater{}, [](const auto& each) { return each.second; });
   types.resize(std::min(types.size(), charted_types_max));
+
   out.setFirstSecond(window.first);
   write_series(out.initAll(), window, nullptr);
-  for (unsigned i = 0; auto each : out.initTypes(count_of(types)))
-    write_series(each, window, &types[i++].first);
+  auto charts = out.initTypes(count_of(types));
+  for (unsigned i = 0; i < charts.size(); ++i) write_series(charts[i], window, &types[i].first);
 }
 
 // -- History
@@ -128,8 +137,10 @@ bool is_public_event(std::string_view kind) {
 
 void write_outage_history(document::Builder out, const cluster_snapshot& snapshot) {
   const auto outages = snapshot.record.outages(snapshot.current);
-  for (unsigned i = 0; auto each : out.initOutages(count_of(outages))) {
-    const auto& [period, seen_by] = outages[i++];
+  auto list = out.initOutages(count_of(outages));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    auto each = list[i];
+    const auto& [period, seen_by] = outages[i];
     each.setService(period.service);
     each.setStartMillis(period.start_ms);
     each.setLengthMillis((period.end_ms == 0 ? snapshot.time_ms : period.end_ms) - period.start_ms);
@@ -141,10 +152,14 @@ void write_outage_history(document::Builder out, const cluster_snapshot& snapsho
 }
 
 void write_event_history(document::Builder out, std::vector<cluster_event> events) {
+  // The other events may quote messages or the audit log, which only an operator may see.
   if (!out.getCanOperate())
     std::erase_if(events, [](const auto& each) { return !is_public_event(each.kind); });
-  for (unsigned i = 0; auto each : out.initEvents(count_of(events))) {
-    const auto& event = events[i++];
+
+  auto list = out.initEvents(count_of(events));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    auto each = list[i];
+    const auto& event = events[i];
     each.setTimeMillis(event.time_ms);
     each.setNode(event.node);
     each.setKind(event.kind);
@@ -153,11 +168,14 @@ void write_event_history(document::Builder out, std::vector<cluster_event> event
 }
 
 void write_timeline(document::Builder out, const std::deque<timeline_phase>& phases) {
-  for (unsigned i = 0; auto each : out.initTimeline(count_of(phases))) {
-    const auto& phase = phases[i++];
-    each.setStartMillis(phase.start_ms);
-    for (unsigned position = 0; auto node : each.initNodes(count_of(phase.tracks))) {
-      const auto& track = phase.tracks[position++];
+  auto list = out.initTimeline(count_of(phases));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    const auto& phase = phases[i];
+    list[i].setStartMillis(phase.start_ms);
+    auto nodes = list[i].initNodes(count_of(phase.tracks));
+    for (unsigned position = 0; position < nodes.size(); ++position) {
+      auto node = nodes[position];
+      const auto& track = phase.tracks[position];
       node.setName(track.node);
       node.setReachable(track.is_reachable);
       node.setLeads(track.leads);
@@ -172,9 +190,13 @@ void write_node_facts(document::Node::Builder out, message::NodeStatus::Reader s
   out.setVersion(reported_text(status.getVersion()));
   out.setApplicationVersion(reported_text(status.getApplicationVersion()));
   out.setUptimeMillis(static_cast<double>(status.getUptimeMillis()));
+
+  // A resource without a limit has not been measured.
   if (status.getMemory().getLimit() > 0) out.setMemory(status.getMemory());
   if (status.getDescriptors().getLimit() > 0) out.setDescriptors(status.getDescriptors());
   if (status.getDisk().getLimit() > 0) out.setDisk(status.getDisk());
+
+  // The node's entry for itself has its clock offset and its speed.
   for (auto each : status.getNodes())
     if (each.getName() == status.getNode()) {
       out.setClockOffsetMillis(static_cast<double>(each.getClockOffsetMillis()));
@@ -184,8 +206,10 @@ void write_node_facts(document::Node::Builder out, message::NodeStatus::Reader s
 
 void write_actor_tree(document::Node::Builder out, report_reader report) {
   const auto count = std::min<std::size_t>(report.getActors().size(), report_actors_max);
-  for (unsigned i = 0; auto each : out.initActors(static_cast<unsigned>(count))) {
-    const auto actor = report.getActors()[i++];
+  auto list = out.initActors(static_cast<unsigned>(count));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    auto each = list[i];
+    const auto actor = report.getActors()[i];
     each.setName(reported_text(actor.getName()));
     each.setDepth(actor.getDepth());
     each.setRunning(actor.getRunning());
@@ -195,12 +219,22 @@ void write_actor_tree(document::Node::Builder out, report_reader report) {
   }
 }
 
+/// Returns the text of the cell for `replica` on `node` in the grid of partitions.
+std::string shown_role(const replica_health& replica, const node_health& node) {
+  if (!replica.is_member && !replica.is_moving) return "none";
+  if (node.presence == node_presence::unreachable) return "unreachable";
+  return std::string{role_name(replica.role)};
+}
+
 /// Renders one snapshot.
 class cluster_renderer {
  public:
   cluster_renderer(const cluster_snapshot& snapshot, document_form form)
       : snapshot_(snapshot), form_(form), layout_(snapshot.settings->layout) {
     layout_.adopt(snapshot.view);
+
+    // Open the last report of every node, because the page also shows stale facts. Only the current
+    // reports decide the health.
     const auto& current = form == document_form::with_status ? snapshot.replied : snapshot.current;
     std::vector<node_observation> observations;
     for (const auto& name : snapshot.nodes) {
@@ -220,19 +254,27 @@ class cluster_renderer {
       out.setNode(snapshot_.node);
       out.setTimeMillis(snapshot_.time_ms);
       out.setCanOperate(form_ == document_form::for_operator);
+
+      // Every form has the present state of the cluster.
       write_findings(out, health_);
-      for (unsigned i = 0; auto each : out.initNodes(count_of(health_.nodes)))
-        write_node(each, health_.nodes[i++]);
-      for (unsigned i = 0; auto each : out.initServices(count_of(health_.services)))
-        write_service(each, health_.services[i++]);
+      auto nodes = out.initNodes(count_of(health_.nodes));
+      for (unsigned i = 0; i < nodes.size(); ++i) write_node(nodes[i], health_.nodes[i]);
+      auto services = out.initServices(count_of(health_.services));
+      for (unsigned i = 0; i < services.size(); ++i)
+        write_service(services[i], health_.services[i]);
       write_instances(out);
       if (is_elastic(*layout_.view)) write_membership(out.initMembership());
       write_availability(out.initAvailability(), snapshot_);
-      if (form_ == document_form::with_status) return write_statuses(out);
-      write_request_history(out.initRequests(), request_window{snapshot_});
-      write_outage_history(out, snapshot_);
-      write_event_history(out, snapshot_.record.events());
-      write_timeline(out, snapshot_.timeline);
+
+      // The rest is either the nodes' own statuses, or the history.
+      if (form_ == document_form::with_status) {
+        write_statuses(out);
+      } else {
+        write_request_history(out.initRequests(), request_window{snapshot_});
+        write_outage_history(out, snapshot_);
+        write_event_history(out, snapshot_.record.events());
+        write_timeline(out, snapshot_.timeline);
+      }
     });
   }
 
@@ -259,12 +301,16 @@ class cluster_renderer {
     if (const auto* known = layout_.view->find(node_id_of(node.name));
         known && !known->admin.empty())
       out.setUrl(dashboard_url(contact_of(*known), snapshot_.settings->uses_tls));
+
+    // What the node has last said about itself, however long ago.
     if (const auto report = reports_.find(node.name); report != reports_.end()) {
       out.setReportAgeMillis(
           static_cast<double>(snapshot_.time_ms - snapshot_.record.find(node.name)->received_ms));
       write_node_facts(out, report->second.getStatus());
       if (form_ != document_form::with_status) write_actor_tree(out, report->second);
     }
+
+    // What the collecting node says about it.
     if (const auto own = reports_.find(snapshot_.node); own != reports_.end())
       for (auto each : own->second.getStatus().getNodes()) {
         if (each.getName() != node.name) continue;
@@ -273,10 +319,13 @@ class cluster_renderer {
       }
   }
 
+  /// Adds each node's own status to its entry, until the statuses reach their size limit.
   void write_statuses(document::Builder out) const {
     std::size_t bytes = 0;
-    for (unsigned i = 0; auto each : out.getNodes()) {
-      const auto& node = health_.nodes[i++];
+    auto list = out.getNodes();
+    for (unsigned i = 0; i < list.size(); ++i) {
+      auto each = list[i];
+      const auto& node = health_.nodes[i];
       each.setNode(node.name);
       if (!node.status) continue;
       bytes += node.status->totalSize().wordCount * sizeof(capnp::word);
@@ -292,8 +341,10 @@ class cluster_renderer {
       if (node.status) statuses.push_back(*node.status);
     }
     const auto instances = summarize_instances(names, statuses);
-    for (unsigned i = 0; auto each : out.initInstances(count_of(instances))) {
-      const auto& instance = instances[i++];
+    auto list = out.initInstances(count_of(instances));
+    for (unsigned i = 0; i < list.size(); ++i) {
+      auto each = list[i];
+      const auto& instance = instances[i];
       each.setActor(reported_text(instance.actor.c_str()));
       each.setNode(instance.node);
       each.setHealth(reported_text(instance.health.c_str()));
@@ -312,6 +363,8 @@ class cluster_renderer {
   void write_service(document::Service::Builder out, const service_health& service) const {
     out.setName(service.layout->name);
     out.setKind(kind_name(*service.layout));
+
+    // The document has one list for each property, with an element for each partition.
     auto levels = out.initLevels(count_of(service.partitions));
     auto leaders = out.initLeaders(levels.size());
     for (unsigned i = 0; i < levels.size(); ++i) {
@@ -319,11 +372,13 @@ class cluster_renderer {
       levels.set(i, name_of(partition.level));
       leaders.set(i, partition.leader ? health_.nodes[*partition.leader].name : "");
     }
-    for (unsigned i = 0; auto each : out.initReplicas(count_of(health_.nodes)))
-      write_replicas(each, service, i++);
+
+    auto replicas = out.initReplicas(count_of(health_.nodes));
+    for (unsigned i = 0; i < replicas.size(); ++i) write_replicas(replicas[i], service, i);
     write_counts(out, service.layout->name);
   }
 
+  /// Writes the replicas of `service` on the node at `position`.
   void write_replicas(document::Replicas::Builder out, const service_health& service,
                       std::size_t position) const {
     const auto& node = health_.nodes[position];
@@ -336,10 +391,7 @@ class cluster_renderer {
       const auto& replica = service.partitions[i].replicas[position];
       if (replica.is_behind) behind.push_back(i);
       if (replica.is_moving) moving.push_back(i);
-      roles.set(
-          i, std::string{!replica.is_member && !replica.is_moving      ? "none"
-                         : node.presence == node_presence::unreachable ? "unreachable"
-                                                                       : role_name(replica.role)});
+      roles.set(i, shown_role(replica, node));
       lag.set(i, replica.lag_entries);
     }
     out.setBehind(kj::arrayPtr(behind.data(), behind.size()));
@@ -362,6 +414,8 @@ class cluster_renderer {
       }
     }
     write_names({addresses.begin(), addresses.end()}, out.initAddresses(count_of(addresses)));
+
+    // The background work changes quickly, so only current reports count.
     std::vector<message::NodeStatus::Reader> statuses;
     for (const auto& node : health_.nodes)
       if (node.status) statuses.push_back(*node.status);

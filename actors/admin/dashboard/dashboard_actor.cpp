@@ -11,8 +11,11 @@ namespace understudy {
 
 namespace {
 
+/// How long a collection waits for the reports before it publishes what it has.
 constexpr std::chrono::milliseconds collection_timeout{800};
+/// How long further queries get the same snapshot.
 constexpr std::chrono::milliseconds snapshot_lifetime{400};
+/// The shortest time between two collections of the local replicas' status.
 constexpr std::chrono::milliseconds report_interval_min{200};
 /// The time after which the last report of a live node is stale. The time also bounds the wait for
 /// the admin actor.
@@ -24,17 +27,16 @@ constexpr std::chrono::seconds report_timeout{10};
 constexpr node_id controller_source{};
 
 /// Answers the ReportRequest messages of all nodes, including the local node.
+///
+/// It works in rounds: it asks the admin actor for the node's status, writes a report for each
+/// waiting request, and sends the reports.
 class report_provider {
  public:
   report_provider(node_actor& self, std::shared_ptr<const dashboard_settings> settings,
                   const outage_log& log)
       : self_(self), settings_(std::move(settings)), log_(log) {}
 
-  void handle_request(message::ReportRequest::Reader request, const sender& from) {
-    const pending_request pending{from.actor, report_cursor::read(request.getCursor())};
-    if (requests_.size() < assessed_nodes_max) requests_[from.node] = pending;
-    start_round();
-  }
+  void handle_request(message::ReportRequest::Reader request, const sender& from);
 
  private:
   struct pending_request {
@@ -42,61 +44,13 @@ class report_provider {
     report_cursor cursor = {};
   };
 
-  void start_round() {
-    if (requests_.empty() || is_writing_ || self_.now() < view_awaited_until_) return;
-    const auto delay = std::max(duration{0}, last_view_at_ + report_interval_min - self_.now());
-    view_awaited_until_ = self_.now() + delay + report_lifetime;
-    self_.after(delay, [this] { query_view(); });
-  }
-
-  void query_view() {
-    const auto admin = self_.node().registry->find(admin_key());
-    if (!admin) view_awaited_until_ = {};  // The node is starting or stopping.
-    post(admin, node_snapshot_query{[this, actor = self_.handle()](const auto& view) {
-           post(actor, task{[this, view] { write_reports(view); }});
-         }});
-  }
-
+  void start_round();
+  void query_view();
   /// Writes the reports outside the event loop, because the node's status queries the file system.
-  void write_reports(const std::shared_ptr<const node_snapshot>& view) {
-    view_awaited_until_ = {};
-    last_view_at_ = self_.now();
-    if (std::exchange(is_writing_, true)) return;
-    const auto reports = std::make_shared<std::map<node_id, frame>>();
-    const auto item = [reports, view, node = self_.shared_node(), settings = settings_,
-                       requests = std::exchange(requests_, {}),
-                       outages = log_.outages(self_.node().ports.clock->wall_ms())] {
-      for (const auto& each : requests) {
-        const auto fill = [&](message::NodeReport::Builder report) {
-          write_report_status(report, *node, *view, settings->layout);
-          // A bug in the program's hook must not end this thread, and with it every node.
-          if (settings->add_status)
-            (void)kj::runCatchingExceptions(
-                [&] { settings->add_status(*node, report.getStatus()); });
-          write_report_details(report, *node, each.second.cursor, outages,
-                               *settings->root_supervisor);
-        };
-        (*reports)[each.first] = make_frame<message::NodeReport>(
-            {0, {node->id, dashboard_key()}, each.second.reply_key, {}}, fill, 2048);
-      }
-    };
-    self_.node().ports.executor->run_blocking(item, self_.handle(), task{[this, reports] {
-                                                for (const auto& [to, report] : *reports)
-                                                  send(to, report);
-                                                is_writing_ = false;
-                                                start_round();
-                                              }});
-  }
-
+  void write_reports(const std::shared_ptr<const node_snapshot>& view);
+  void finish_round(const std::map<node_id, frame>& reports);
   /// Sends `report`, or only the status if the report is too large for the network.
-  void send(node_id to, const frame& report) {
-    if (self_.node().send(to, report) != errc::overloaded) return;
-    opened_frame opened{report};
-    const auto whole = opened.body<message::NodeReport>();
-    (void)self_.send_frame<message::NodeReport>(
-        {to, report.head().to}, {},
-        [&](message::NodeReport::Builder out) { out.setStatus(whole.getStatus()); }, 256);
-  }
+  void send(node_id to, const frame& report);
 
   node_actor& self_;
   std::shared_ptr<const dashboard_settings> settings_;
@@ -135,28 +89,25 @@ class dashboard_actor final : public node_actor {
   }
 
  private:
-  /// Returns the state of all nodes, including the local node.
-  std::vector<node_status> known_nodes() const {
-    auto nodes = settings_->node_table->snapshot();
-    const auto view = node().view();
-    std::erase_if(nodes, [&](const auto& each) { return !view->find(each.node); });
-    for (const auto& each : view->nodes)
-      if (std::ranges::count(nodes, each.id, &node_status::node) == 0)
-        nodes.push_back({each.id, each.name,
-                         each.id == node().id ? node_state::alive : node_state::unknown, 0, "",
-                         std::nullopt});
-    std::ranges::sort(nodes, {}, &node_status::name);
-    return nodes;
-  }
-
   void handle_query(const cluster_query& query) {
-    if (query.needs_new_collection && !queries_.empty()) return next_queries_.push_back(query);
-    if (!query.needs_new_collection && snapshot_ && now() < snapshot_expires_at_)
-      return query.callback(snapshot_);
+    // The running collection began before this query, so it may miss what the query must see.
+    if (query.needs_new_collection && !queries_.empty()) {
+      next_queries_.push_back(query);
+      return;
+    }
+
+    const bool has_fresh_snapshot = snapshot_ && now() < snapshot_expires_at_;
+    if (has_fresh_snapshot && !query.needs_new_collection) {
+      query.callback(snapshot_);
+      return;
+    }
+
+    // The first query starts a collection, and the others share it.
     queries_.push_back(query);
     if (queries_.size() == 1) collect();
   }
 
+  /// Starts a collection. It ends when all sources have replied, or at the timeout.
   void collect() {
     ++round_;
     for (const auto& each : known_nodes())
@@ -170,11 +121,13 @@ class dashboard_actor final : public node_actor {
   /// Asks the controller about the moves. Without a controller, the command lasts until the request
   /// timeout, and only the first collection in that time waits for the command.
   void request_controller_report() {
-    if (!is_elastic(*node().view()) || std::exchange(is_asking_controller_, true)) return;
+    if (!is_elastic(*node().view()) || is_asking_controller_) return;
+    is_asking_controller_ = true;
     awaited_.insert(controller_source);
     send_cluster_command(
         node(), [](auto command) { command.setDescribe(); },
         [this, actor = handle()](const auto& reply) {
+          // The reply is valid only during this callback, which runs outside this actor.
           const auto report =
               reply ? std::make_shared<const controller_report>(controller_report::read(*reply))
                     : nullptr;
@@ -191,15 +144,17 @@ class dashboard_actor final : public node_actor {
 
   void request_report(const node_status& target) {
     awaited_.insert(target.node);
+    // With the cursor, the node sends only the requests and events that the record lacks.
     const auto fill = [known = record_.find(target.name)](message::ReportRequest::Builder request) {
       if (known != nullptr) known->cursor.write(request.initCursor());
     };
     ask<message::ReportRequest, message::NodeReport>(
         {target.node, dashboard_key()}, report_timeout, fill,
         [this, target, round = round_](const auto& reply) {
-          if (reply &&
-              record_.add(target.name, (*reply).message, round, node().ports.clock->wall_ms()))
-            stale_at_[target.node] = now() + report_lifetime;
+          // A late report still goes into the record, but must not end a later collection.
+          const bool is_added = reply && record_.add(target.name, (*reply).message, round,
+                                                     node().ports.clock->wall_ms());
+          if (is_added) stale_at_[target.node] = now() + report_lifetime;
           if (round == round_) stop_awaiting(target.node);
         });
   }
@@ -213,11 +168,13 @@ class dashboard_actor final : public node_actor {
   }
 
   void stop_awaiting(node_id source) {
-    if (awaited_.erase(source) > 0 && awaited_.empty()) publish();
+    const bool was_awaited = awaited_.erase(source) > 0;
+    if (was_awaited && awaited_.empty()) publish();
   }
 
+  /// Ends the collection, and answers its queries with a new snapshot.
   void publish() {
-    if (queries_.empty()) return;
+    if (queries_.empty()) return;  // The collection has ended before its timeout.
     awaited_.clear();
     cluster_snapshot next{.settings = settings_,
                           .cluster = node().cluster,
@@ -228,6 +185,9 @@ class dashboard_actor final : public node_actor {
                           .view = node().view()};
     if (now() < stale_at_[controller_source]) next.controller = controller_;
     record_.forget_removed_nodes(*next.view);
+
+    // Note for each node whether its last report is still current, and whether it is from this
+    // collection.
     for (const auto& each : known_nodes()) {
       next.nodes.push_back(each.name);
       if (each.state == node_state::alive && now() < stale_at_[each.node])
@@ -235,11 +195,31 @@ class dashboard_actor final : public node_actor {
       if (const auto* known = record_.find(each.name); known != nullptr && known->round == round_)
         next.replied.push_back(each.name);
     }
+
     snapshot_ = std::make_shared<const cluster_snapshot>(std::move(next));
     snapshot_expires_at_ = now() + snapshot_lifetime;
-    for (const auto& each : std::exchange(queries_, {})) each.callback(snapshot_);
+    const auto queries = std::exchange(queries_, {});
+    for (const auto& each : queries) each.callback(snapshot_);
+
+    // Some queries have waited for a collection that starts after them.
     queries_.swap(next_queries_);
     if (!queries_.empty()) collect();
+  }
+
+  /// Returns the state of all nodes of the view, including the local node, ordered by name.
+  std::vector<node_status> known_nodes() const {
+    auto nodes = settings_->node_table->snapshot();
+    const auto view = node().view();
+    std::erase_if(nodes, [&](const auto& each) { return !view->find(each.node); });
+
+    // The heartbeat monitor lists neither this node, nor one that has only just joined.
+    for (const auto& each : view->nodes) {
+      if (std::ranges::count(nodes, each.id, &node_status::node) > 0) continue;
+      const auto state = each.id == node().id ? node_state::alive : node_state::unknown;
+      nodes.push_back({each.id, each.name, state, 0, "", std::nullopt});
+    }
+    std::ranges::sort(nodes, {}, &node_status::name);
+    return nodes;
   }
 
   std::shared_ptr<const dashboard_settings> settings_;
@@ -257,6 +237,81 @@ class dashboard_actor final : public node_actor {
   std::shared_ptr<const cluster_snapshot> snapshot_;
   time_point snapshot_expires_at_{};
 };
+
+// -- Answering the other nodes
+
+void report_provider::handle_request(message::ReportRequest::Reader request, const sender& from) {
+  const pending_request pending{from.actor, report_cursor::read(request.getCursor())};
+  if (requests_.size() < assessed_nodes_max) requests_[from.node] = pending;
+  start_round();
+}
+
+void report_provider::start_round() {
+  const bool is_round_running = is_writing_ || self_.now() < view_awaited_until_;
+  if (requests_.empty() || is_round_running) return;
+
+  // Asking all replicas is expensive, so the rounds keep a distance. The wait for the admin actor
+  // has a limit, because it drops the query if it exits.
+  const auto delay = std::max(duration{0}, last_view_at_ + report_interval_min - self_.now());
+  view_awaited_until_ = self_.now() + delay + report_lifetime;
+  self_.after(delay, [this] { query_view(); });
+}
+
+void report_provider::query_view() {
+  const auto admin = self_.node().registry->find(admin_key());
+  if (!admin) view_awaited_until_ = {};  // The node is starting or stopping.
+
+  // The callback runs in the admin actor, so it passes the result back to this one.
+  const auto on_view = [this, actor = self_.handle()](const auto& view) {
+    post(actor, task{[this, view] { write_reports(view); }});
+  };
+  post(admin, node_snapshot_query{on_view});
+}
+
+void report_provider::write_reports(const std::shared_ptr<const node_snapshot>& view) {
+  view_awaited_until_ = {};
+  last_view_at_ = self_.now();
+
+  // The answer to a query that was given up may arrive during a later round.
+  if (is_writing_) return;
+  is_writing_ = true;
+
+  // Each requester gets a report of its own, because each has its own cursor.
+  const auto reports = std::make_shared<std::map<node_id, frame>>();
+  const auto item = [reports, view, node = self_.shared_node(), settings = settings_,
+                     requests = std::exchange(requests_, {}),
+                     outages = log_.outages(self_.node().ports.clock->wall_ms())] {
+    for (const auto& each : requests) {
+      const auto fill = [&](message::NodeReport::Builder report) {
+        write_report_status(report, *node, *view, settings->layout);
+        // A bug in the program's hook must not end this thread, and with it every node.
+        if (settings->add_status)
+          (void)kj::runCatchingExceptions([&] { settings->add_status(*node, report.getStatus()); });
+        write_report_details(report, *node, each.second.cursor, outages,
+                             *settings->root_supervisor);
+      };
+      (*reports)[each.first] = make_frame<message::NodeReport>(
+          {0, {node->id, dashboard_key()}, each.second.reply_key, {}}, fill, 2048);
+    }
+  };
+  self_.node().ports.executor->run_blocking(item, self_.handle(),
+                                            task{[this, reports] { finish_round(*reports); }});
+}
+
+void report_provider::finish_round(const std::map<node_id, frame>& reports) {
+  for (const auto& [to, report] : reports) send(to, report);
+  is_writing_ = false;
+  start_round();  // Further requests may have arrived meanwhile.
+}
+
+void report_provider::send(node_id to, const frame& report) {
+  if (self_.node().send(to, report) != errc::overloaded) return;
+  opened_frame opened{report};
+  const auto whole = opened.body<message::NodeReport>();
+  (void)self_.send_frame<message::NodeReport>(
+      {to, report.head().to}, {},
+      [&](message::NodeReport::Builder out) { out.setStatus(whole.getStatus()); }, 256);
+}
 
 }  // namespace
 

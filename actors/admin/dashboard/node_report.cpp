@@ -23,6 +23,8 @@ void write_counts(capnp::List<std::uint32_t>::Builder out,
 /// second that the report lacks.
 std::int64_t write_requests(message::NodeReport::Builder out, const telemetry& recorder,
                             std::int64_t first) {
+  // Find the end of the range. It excludes the current second, which is incomplete, and the first
+  // second that would not fit entirely.
   auto end = out.getWallMillis() / 1000;
   auto history = recorder.history(std::max(first, end - dashboard_window_seconds));
   std::size_t rows = 0;
@@ -32,11 +34,14 @@ std::int64_t write_requests(message::NodeReport::Builder out, const telemetry& r
     rows += table.size();
   }
   history.erase(history.lower_bound(end), history.end());
+
+  // Write one row for each second and label.
   auto list = out.initRequests(static_cast<unsigned>(rows));
   unsigned position = 0;
   for (const auto& [second, table] : history)
     for (const auto& [label, stats] : table) {
-      auto row = list[position++];
+      auto row = list[position];
+      ++position;
       row.setSecond(second);
       row.setService(label.service);
       row.setType(label.type);
@@ -62,6 +67,7 @@ std::uint64_t write_events(message::NodeReport::Builder out, const telemetry& re
   return events.empty() ? after : events.back().number;
 }
 
+/// Writes the counts since the node's start: its requests, and the conflicts of each service.
 void write_totals(message::NodeReport::Builder out, const telemetry& recorder) {
   out.setStartedMillis(recorder.started_ms());
   request_stats sum;
@@ -69,12 +75,14 @@ void write_totals(message::NodeReport::Builder out, const telemetry& recorder) {
   out.setTotals(kj::arrayPtr(sum.results.data(), sum.results.size()));
   out.setOpened(sum.opened);
   out.setClosed(sum.closed);
+
   const auto conflicts = recorder.conflicts();
   auto list = out.initConflicts(static_cast<unsigned>(conflicts.size()));
   unsigned position = 0;
   for (const auto& [service, count] : conflicts) {
     list[position].setService(service);
-    list[position++].setCount(count);
+    list[position].setCount(count);
+    ++position;
   }
 }
 
@@ -90,13 +98,18 @@ std::uint32_t list_actors(const child_registry& supervisor, std::uint8_t depth,
   std::uint32_t omitted = 0;
   std::size_t position = 0;
   for (const auto& child : supervisor.summarize()) {
-    const bool is_notable = ++position <= listed_children_max || !child.last_failure.empty();
+    // List the first children, and beyond them only those that have failed.
+    ++position;
+    const bool is_among_first = position <= listed_children_max;
+    const bool is_notable = is_among_first || !child.last_failure.empty();
     // Half of the list stays free for the supervisors that follow the one with many partitions.
-    const auto limit = position <= listed_children_max ? report_actors_max : report_actors_max / 2;
+    const auto limit = is_among_first ? report_actors_max : report_actors_max / 2;
     if (!is_notable || listed.size() >= limit) {
       ++omitted;
       continue;
     }
+
+    // The recursion grows `listed`, so keep the child's position and not a reference.
     const auto at = listed.size();
     listed.push_back({child, depth});
     if (!child.children) continue;
@@ -128,18 +141,23 @@ void write_report_status(message::NodeReport::Builder out, const node_context& n
   out.setWallMillis(node.ports.clock->wall_ms());
   std::vector<reported_service> services;
   for (const auto& each : layout.services) services.push_back({each.name, each.partitions});
-  fill_node_status(out.initStatus(), node, view, services, true);
+  fill_node_status(out.initStatus(), node, view, services, /*per_partition=*/true);
 }
 
 void write_report_details(message::NodeReport::Builder out, const node_context& node,
                           report_cursor cursor, const std::vector<outage>& outages,
                           const child_registry& root) {
+  // A cursor from before this node's restart refers to data that is gone, so start over.
   if (cursor.incarnation != node.incarnation) cursor = {node.incarnation};
+
+  // The report states the range that it covers, so that the collector adds nothing twice.
   cursor.write(out.initFrom());
   write_totals(out, *node.telemetry);
   cursor.second = write_requests(out, *node.telemetry, cursor.second);
   cursor.event = write_events(out, *node.telemetry, cursor.event);
   cursor.write(out.initTo());
+
+  // The actors and the outages are sent in full each time.
   write_actors(out, root);
   auto list = out.initOutages(static_cast<unsigned>(outages.size()));
   for (unsigned i = 0; i < list.size(); ++i) {

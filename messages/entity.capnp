@@ -319,7 +319,6 @@ struct ActorRequest {
   order @9 :UInt64;          # These two fields are those of attempt_id.
   previous @10 :UInt64;
   isForAnyNode @12 :Bool;    # True if the sender has chosen this node among the instances.
-  bodyHash @13 :UInt64;      # Identifies the request in the crash ledger. See hash_of_body().
 }
 
 struct ActorReply {

@@ -64,8 +64,8 @@ add_link_options(${hardening_link_options})
 # The libraries are position-independent, so that a node or a client can go into a shared object. Programs and tests get the
 # same options, because they share precompiled headers with the libraries. Without the second option, the compiler could
 # not inline a function that has external linkage. In a program, the linker replaces the lookups of thread_local variables by
-# fixed offsets.
-add_compile_options(-fPIC -fno-semantic-interposition)
+# fixed offsets. All symbols are bound at the start (-z now), so a call to a shared library needs no stub in between.
+add_compile_options(-fPIC -fno-semantic-interposition -fno-plt)
 
 function(understudy_compile_options target)
   understudy_warnings(${target})

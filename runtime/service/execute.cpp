@@ -213,6 +213,10 @@ void run_request_handler(const node_context& node, const service::request_type& 
 }  // namespace
 
 void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader body) {
+  if (body.isStruct()) require_known_fields(schema, body.getAs<capnp::AnyStruct>());
+}
+
+void require_known_fields(capnp::StructSchema schema, capnp::AnyStruct::Reader body) {
   if (const auto unknown = find_unknown_field(schema, body); !unknown.empty())
     throw unknown_field_error{"the request sets " + unknown + "; upgrade all nodes first"};
 }

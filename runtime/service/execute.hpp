@@ -47,6 +47,7 @@ struct inner_rejection : rejected {
 /// Throws unknown_field_error if the request `body` sets a field that `schema` lacks
 /// (unknown_fields.hpp).
 void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader body);
+void require_known_fields(capnp::StructSchema schema, capnp::AnyStruct::Reader body);
 
 struct execution_result {
   std::string reply;  ///< The reply as a Cap'n Proto stream message; empty if `error` is set.

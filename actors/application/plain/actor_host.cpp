@@ -188,7 +188,10 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
   // handler.
   const bool stays_open = handler->has_responder || handler->is_coroutine;
   const auto body = request->start(stays_open ? track_open(request) : nullptr);
-  const auto work = running_work::of_request(handler->label, {}, request->sender(), body.first);
+  // A body that is no struct counts as empty here, and is rejected when the handler reads it.
+  const auto fields =
+      body.first.isStruct() ? body.first.getAs<capnp::AnyStruct>() : capnp::AnyStruct::Reader{};
+  const auto work = running_work::of_content(handler->label, request->sender(), fields);
   if (const auto parked = check_parked(node(), work))
     return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text});
 
@@ -200,7 +203,7 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     run.actor = object_.get();
     if (handler->has_responder)
       run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
-    require_known_fields(handler->request, body.first);
+    require_known_fields(handler->request, fields);
     handler->run(run);
     return std::move(run.handler);
   };

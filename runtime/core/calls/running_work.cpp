@@ -23,15 +23,15 @@ class content_hasher {
       default: add_bytes({});  // A null pointer still takes its place in the hash.
     }
   }
+  void add(capnp::AnyStruct::Reader value) {
+    add_bytes(text_of(value.getDataSection()));
+    add_each(value.getPointerSection());
+  }
   std::uint64_t hash() const { return hash_; }
 
  private:
   static constexpr unsigned objects_max = 256;
 
-  void add(capnp::AnyStruct::Reader value) {
-    add_bytes(text_of(value.getDataSection()));
-    add_each(value.getPointerSection());
-  }
   void add(capnp::AnyList::Reader list) {
     switch (list.getElementSize()) {
       case capnp::ElementSize::POINTER:
@@ -49,7 +49,7 @@ class content_hasher {
   }
   void add_bytes(std::string_view bytes) {
     ++object_count_;
-    hash_ = hash_ * 31 + key_hash(bytes);
+    hash_ = hash_ * 31 + (bytes.empty() ? 1 : key_hash(bytes));
   }
 
   std::uint64_t hash_ = 0;
@@ -57,7 +57,8 @@ class content_hasher {
 };
 
 /// Returns the hash of the part of `body` that can be read.
-std::uint64_t hash_content(capnp::AnyPointer::Reader body) {
+template <class Reader>
+std::uint64_t hash_content(Reader body) {
   content_hasher hasher;
   try {
     hasher.add(body);
@@ -115,6 +116,11 @@ running_work running_work::of_request(const char* handler, std::string_view key,
   running_work work{handler, {id, sender, work_subject::category::request}};
   work.subject.set_key(key);
   return work;
+}
+
+running_work running_work::of_content(const char* handler, sender_id sender,
+                                      capnp::AnyStruct::Reader body) {
+  return {handler, {hash_content(body), sender, work_subject::category::request}};
 }
 
 running_work running_work::of_background(const char* handler, work_id id, std::string_view key) {

@@ -54,6 +54,9 @@ struct running_work {
   /// Otherwise one bad request without a key would count against all requests of its type.
   static running_work of_request(const char* handler, std::string_view key, sender_id sender,
                                  capnp::AnyPointer::Reader body = {});
+  /// Like of_request() without a key, for a body that the caller has opened already.
+  static running_work of_content(const char* handler, sender_id sender,
+                                 capnp::AnyStruct::Reader body);
   static running_work of_background(const char* handler, work_id id, std::string_view key = {});
 
   /// The label, such as "Bid to auction of house", which must never be freed. Null for no handler.

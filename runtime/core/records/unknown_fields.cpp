@@ -309,12 +309,14 @@ class layout_checker {
 }  // namespace
 
 std::string find_unknown_field(capnp::StructSchema schema, capnp::AnyPointer::Reader body) {
-  if (!body.isStruct()) return {};
+  return body.isStruct() ? find_unknown_field(schema, body.getAs<capnp::AnyStruct>()) : "";
+}
 
+std::string find_unknown_field(capnp::StructSchema schema, capnp::AnyStruct::Reader body) {
   // A cache for each thread needs no lock.
   thread_local layout_cache layouts;
   layout_checker checker;
-  (void)checker.check_struct(layouts.layout_of(schema), body.getAs<capnp::AnyStruct>());
+  (void)checker.check_struct(layouts.layout_of(schema), body);
   return checker.take_finding();
 }
 

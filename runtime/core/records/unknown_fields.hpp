@@ -22,5 +22,7 @@ namespace understudy {
 /// field is not checked. Thread-safe.
 /// @throws kj::Exception if `body` exceeds the nesting limit or the traversal limit of its reader.
 std::string find_unknown_field(capnp::StructSchema schema, capnp::AnyPointer::Reader body);
+/// Like the previous function, for a body that the caller has opened already.
+std::string find_unknown_field(capnp::StructSchema schema, capnp::AnyStruct::Reader body);
 
 }  // namespace understudy

@@ -445,6 +445,17 @@ TEST(Authority, SignsOnlyWhatItsNameConstraintsPermit) {
   }
 }
 
+TEST(Authority, RejectsANetworkWithoutAValidPrefixLength) {
+  const temporary_directory root;
+  for (const std::string network :
+       {"10.0.0.0/", "10.0.0.0/99999999999", "10.0.0.0/8x", "fd00::/"}) {
+    const auto created = create_authority(root.path(), valid_for_days(1), {network});
+    ASSERT_FALSE(created) << network;
+    EXPECT_EQ(created.error().text,
+              '"' + network + "\" is not a DNS name or a network such as 10.0.0.0/8");
+  }
+}
+
 // NATS advisory 2026-16
 TEST(ClusterWithoutTls, GetsUsersWhileItRunsAndThenAdmitsNoNode) {
   if (tls_from_environment()) GTEST_SKIP();

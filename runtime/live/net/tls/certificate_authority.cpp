@@ -222,7 +222,8 @@ result<std::string> name_constraint_for(const std::string& permitted) {
   bool is_network = is_address;
   if (is_address && has_prefix_length) {
     const auto* end = permitted.data() + permitted.size();
-    const bool is_number = std::from_chars(&permitted[slash + 1], end, bits).ptr == end;
+    const auto [rest, error] = std::from_chars(&permitted[slash + 1], end, bits);
+    const bool is_number = error == std::errc{} && rest == end;
     is_network = is_number && bits >= 0 && bits <= width;
   }
   if (!is_network)

@@ -22,7 +22,8 @@ class owned_socket {
   explicit owned_socket(int descriptor) : descriptor_(descriptor) {}
   /// Takes the descriptor of `other`, which becomes empty.
   owned_socket(owned_socket&& other) noexcept : descriptor_(std::exchange(other.descriptor_, -1)) {}
-  /// Closes the current descriptor and takes the descriptor of `other`.
+  /// Swaps the two descriptors. The previous descriptor of this object thus stays open until
+  /// `other` is destroyed, and `other` need not become empty.
   owned_socket& operator=(owned_socket&& other) noexcept;
   ~owned_socket();
 

@@ -23,7 +23,8 @@ class request_meter {
     explicit scope(request_meter& meter) : meter_(meter) { ++meter_.scope_depth_; }
     scope(const scope&) = delete;
     ~scope() {
-      if (--meter_.scope_depth_ == 0) meter_.flush();
+      --meter_.scope_depth_;
+      if (meter_.scope_depth_ == 0) meter_.flush();
     }
 
    private:

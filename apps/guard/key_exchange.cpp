@@ -65,8 +65,11 @@ void key_exchange::on_datagram(node_id from, bool is_authentic) {
 void key_exchange::run() {
   do {
     const auto now = monotonic_now();
-    for (auto next = connections_.begin(); next != connections_.end();)
-      if (const auto current = next++; current->second.deadline <= now) finish(current->first);
+    for (auto next = connections_.begin(); next != connections_.end();) {
+      const auto current = next;
+      ++next;  // finish() erases the current connection.
+      if (current->second.deadline <= now) finish(current->first);
+    }
     for (auto& [id, other] : peers_) dial_if_due(other, now);
     if (on_startup_) check_startup(now);
   } while (serve_sockets());

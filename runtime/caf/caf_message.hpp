@@ -83,7 +83,8 @@ struct automatic_type_id {
   operator caf::type_id_t() const {  // NOLINT(google-explicit-constructor)
     static const caf::type_id_t id =
         add_caf_type(caf::detail::make_meta_object<Message>(typeid(Message).name()));
-    return (void)&at_startup, id;
+    (void)&at_startup;  // A static member of a template exists only if it is used.
+    return id;
   }
   /// CAF forbids a registration once an actor system runs, even for a type without such an array.
   static inline const caf::type_id_t at_startup = automatic_type_id{};

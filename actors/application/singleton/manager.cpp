@@ -218,8 +218,8 @@ void manager::on_instance_stopped() {
   ++generation_;
   for (const auto& each : std::exchange(release_waiters_, {}))
     run_completion(each, understudy::done{});
-  if (auto next = std::exchange(pending_acquire_, std::nullopt))
-    acquire(std::move(next->first), std::move(next->second));
+  auto next = std::exchange(pending_acquire_, std::nullopt);
+  if (next) acquire(std::move(next->first), std::move(next->second));
 }
 
 void manager::on_instance_crashed(const std::string& reason) {

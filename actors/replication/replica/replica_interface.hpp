@@ -52,7 +52,8 @@ class snapshot_completion {
 
   /// Passes `outcome` to the callback, unless the callback has already run.
   void finish(result<std::string> outcome) {
-    if (const auto callback = std::exchange(callback_, nullptr)) callback(std::move(outcome));
+    const auto callback = std::exchange(callback_, nullptr);
+    if (callback) callback(std::move(outcome));
   }
 
  private:

@@ -152,7 +152,8 @@ void request_batcher::fill_request(std::size_t position,
     }
   if (open_.origins[position].is_keyspace) {
     request.setType(capnp::typeId<Keyspace>());
-    return (void)request.getBody().initAs<Keyspace>();
+    request.getBody().initAs<Keyspace>();
+    return;
   }
   request.setType(capnp::typeId<Command>());
   const auto arguments = open_.arguments_of(position);
@@ -217,7 +218,8 @@ std::optional<request_origin> request_batcher::resolve(understudy::request_seque
   const auto position = static_cast<std::size_t>(sequence.value - batch->first.value);
   if (position >= batch->origins.size()) return std::nullopt;
   const auto origin = batch->origins[position];
-  if (--batch->unresolved == 0) bytes_in_flight_ -= batch->bytes;
+  --batch->unresolved;
+  if (batch->unresolved == 0) bytes_in_flight_ -= batch->bytes;
   while (!submitted_.empty() && submitted_.front().unresolved == 0) submitted_.pop_front();
   return origin;
 }

@@ -105,7 +105,10 @@ struct order : us::steps<order, Order> {
     require_step("approve");
     if (const auto name = caller().name; !name.empty() && name == read().getCustomer().cStr())
       throw us::forbidden{"customers cannot decide on their own orders"};
-    decide.getApprove() ? next() : fail("a manager has declined the order");
+    if (decide.getApprove())
+      next();
+    else
+      fail("a manager has declined the order");
   }
   void on(Timeout::Reader) { fail("the order was not approved in time"); }
 

@@ -86,7 +86,8 @@ void coroutine_stack::destroy_frames() {
   // The frames may use this object while they are destroyed, so it ends last.
   const auto last_owner = std::move(self_);
   on_actor_end_.reset();
-  if (const auto root = std::exchange(root_, {})) root.destroy();
+  const auto root = std::exchange(root_, {});
+  if (root) root.destroy();
 }
 
 }  // namespace understudy::detail

@@ -46,7 +46,9 @@ class unauthenticated_connections {
   void remove(std::int64_t id) {
     const auto found = std::ranges::find(entries_, id, &entry::id);
     if (found == entries_.end()) return;
-    if (--found->host->second == 0) hosts_.erase(found->host);
+    auto& host_connections = found->host->second;
+    --host_connections;
+    if (host_connections == 0) hosts_.erase(found->host);
     entries_.erase(found);
   }
 

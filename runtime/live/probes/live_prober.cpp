@@ -78,8 +78,8 @@ struct probe_process {
   int reap() {
     kill();
     int status = 0;
-    if (const auto pid = std::exchange(command.pid, -1); pid > 0)
-      retry_interrupted([&] { return ::waitpid(pid, &status, 0); });
+    const auto pid = std::exchange(command.pid, -1);
+    if (pid > 0) retry_interrupted([&] { return ::waitpid(pid, &status, 0); });
     return status;
   }
   ~probe_process() { reap(); }

@@ -163,7 +163,10 @@ void print_summary(const json& summary) {
     rows.push_back({field(each, "receiver"), field(each, "type"), field(each, "kind"),
                     field(each, "count"), span_text(each["oldest_ms"]),
                     each["unknown"] == true ? "this program has no handler" : ""});
-  rows.size() > 1 ? print(rows) : print_line("no work is pending");
+  if (rows.size() > 1)
+    print(rows);
+  else
+    print_line("no work is pending");
   for (const auto& rule : summary["rules"])
     print_line("parked: {} {}{}{}{}", field(rule, "receiver"),
                field(rule, "type").empty() ? "(all types)" : field(rule, "type"),
@@ -385,8 +388,10 @@ class entities_client {
       return all["pending"].size() < 1000;
     });
     if (options_.json) return print_json(all);
-    all["pending"].empty() ? print_line("no such work is pending")
-                           : print_work(all["pending"], all["time_ms"]);
+    if (all["pending"].empty())
+      print_line("no such work is pending");
+    else
+      print_work(all["pending"], all["time_ms"]);
     if (all["has_more"] == true) print_line("more work may follow; select it by TYPE or --key");
   }
 
@@ -397,10 +402,10 @@ class entities_client {
       return true;
     };
     for_each_page(path + "/retry", query, add, "POST");
-    count == 0
-        ? print_line("no such effect waits for a retry; `pending list` shows the pending work")
-        : print_line("the next attempt of {} {} is due now", count,
-                     count == 1 ? "effect" : "effects");
+    if (count == 0)
+      print_line("no such effect waits for a retry; `pending list` shows the pending work");
+    else
+      print_line("the next attempt of {} {} is due now", count, count == 1 ? "effect" : "effects");
   }
 
   void send_message(const std::string& path) const {
@@ -410,11 +415,13 @@ class entities_client {
     const bool is_broadcast = options_.key.empty();
     query_parameters query{{"id", id}, {"key", options_.key}, {"prefix", options_.prefix}};
     if (is_broadcast) query.emplace("rate", std::to_string(options_.rate));
-    is_broadcast ? print_line(
-                       "broadcast {0}: repeat this command with --id {0} to follow it, or run "
-                       "`entities cancel {0}`",
-                       id)
-                 : print_line("message {0}: if this command fails, repeat it with --id {0}", id);
+    if (is_broadcast)
+      print_line(
+          "broadcast {0}: repeat this command with --id {0} to follow it, or run "
+          "`entities cancel {0}`",
+          id);
+    else
+      print_line("message {0}: if this command fails, repeat it with --id {0}", id);
     std::fflush(stdout);
     send("POST", "entities/" + path + "/" + words_[0], query, words_.size() > 1 ? words_[1] : "");
     const auto count = is_broadcast ? await_broadcast(id) : "1";

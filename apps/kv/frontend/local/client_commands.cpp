@@ -43,7 +43,8 @@ bool apply_hello_options(local_call& c) {
       if (!log_in(c, c.arguments[i + 1], c.arguments[i + 2])) return false;
       i += 2;
     } else if (equals_ignore_case(option, "SETNAME") && remaining >= 1) {
-      if (!set_client_name(c, c.arguments[++i])) return false;
+      if (!set_client_name(c, c.arguments[i + 1])) return false;
+      i += 1;
     } else {
       c.writer.error("ERR Syntax error in HELLO option '" +
                      std::string{option.substr(0, option.find('\0'))} + "'");

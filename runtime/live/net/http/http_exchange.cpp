@@ -294,9 +294,10 @@ void exchange_driver::await_response(time_point now, bool has_input_ended) {
 
   // The handler has no clock, so the timers of a new fallback start here.
   std::unique_lock lock{exchange_->mutex};
-  if (const auto timeout = std::exchange(exchange_->fallback_timeout, std::nullopt)) {
-    fallback_at_ = now + *timeout;
+  if (exchange_->fallback_timeout) {
+    fallback_at_ = now + *exchange_->fallback_timeout;
     abandon_at_ = now + grace;
+    exchange_->fallback_timeout.reset();
   }
 
   // Send the fallback once it is due, or at once if a new long poll finds no room.

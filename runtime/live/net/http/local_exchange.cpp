@@ -109,9 +109,12 @@ bool local_exchange::is_cancelled() const {
 
 void local_exchange::notify(std::unique_lock<std::mutex>& lock) {
   // Take the callbacks that are due under the lock, so that each runs only once.
-  auto on_response = response_ ? std::exchange(on_response_, nullptr) : nullptr;
-  auto on_chunks = is_readable() ? std::exchange(on_chunks_, nullptr) : nullptr;
-  auto chunks = on_chunks ? std::exchange(chunks_, {}) : std::string{};
+  decltype(on_response_) on_response;
+  if (response_) on_response = std::exchange(on_response_, nullptr);
+  decltype(on_chunks_) on_chunks;
+  if (is_readable()) on_chunks = std::exchange(on_chunks_, nullptr);
+  std::string chunks;
+  if (on_chunks) chunks = std::exchange(chunks_, {});
   lock.unlock();
 
   changed_.notify_all();

@@ -19,7 +19,8 @@ void frame_stager::add(frame next) {
 void frame_stager::add_urgent(frame next) {
   // The frame takes the sequence number of the frame that it displaces, so that the front of the
   // queue still tells fill() whether small frames older than a large frame wait.
-  const auto sequence = small_.empty() ? ++last_sequence_ : small_.front().sequence;
+  if (small_.empty()) ++last_sequence_;
+  const auto sequence = small_.empty() ? last_sequence_ : small_.front().sequence;
   small_.push_front({std::move(next), sequence});
 }
 

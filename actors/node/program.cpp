@@ -441,7 +441,7 @@ void validate_services(const app& application) {
       throw std::invalid_argument{"on_each_connection(): the key " + each.name +
                                   " belongs to the built-in HTTP server; choose another key"};
   for (const auto& each : callable_services(application)) {
-    if (const auto error = each.validate(); !error.empty()) throw std::invalid_argument{error};
+    if (const auto valid = each.validate(); !valid) throw std::invalid_argument{valid.error().text};
     // Validate the merge rules even if the configured pattern never merges.
     (void)merge_plans_of(each, conflict_policy::newest);
   }

@@ -100,9 +100,9 @@ status query_node_status(const cluster_config& config, const node_config& node,
   return from_json(response->body, out.initStatus(), unknown_fields::skip);
 }
 
-std::string total_failure_of(cluster_status::Reader cluster) {
+std::optional<std::string> total_failure_of(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
-    if (node.getReachable()) return {};
+    if (node.getReachable()) return std::nullopt;
   const auto first = cluster.getNodes()[0];
   return std::string{"node "} + first.getNode().cStr() + ": " + first.getError().cStr();
 }

@@ -48,8 +48,8 @@ std::optional<message::ServiceStatus::Reader> leader_of(message::ClusterStatus::
                                                         std::uint32_t partition = 0);
 
 /// Returns the first node's error if no node has reported its status, for example because the login
-/// has failed. Otherwise returns an empty string.
-std::string total_failure_of(message::ClusterStatus::Reader cluster);
+/// has failed. Otherwise returns nullopt.
+std::optional<std::string> total_failure_of(message::ClusterStatus::Reader cluster);
 
 /// Returns the display labels for the replication pattern of the service.
 const pattern_labels& vocabulary_of(const cluster_config& config, std::string_view service);

@@ -108,9 +108,9 @@ void datagram_network::on_hello(const frame& hello, node_id source, target& from
   if (!handshake) return;
   handshake->address.clear();  // The datagram's source address has already been verified.
   const auto rejection = check_hello(*node_, *handshake, "", &from.address);
-  const bool already_logged = std::exchange(from.is_foreign, !rejection.reason.empty());
-  if (from.is_foreign)
-    report_foreign_node(source, to_string(from.address), rejection.reason, !already_logged);
+  const bool already_logged = std::exchange(from.is_foreign, rejection.has_value());
+  if (rejection)
+    report_foreign_node(source, to_string(from.address), rejection->reason, !already_logged);
 }
 
 /// Reports a Hello from an unconfigured address. The sender is either a node of another cluster

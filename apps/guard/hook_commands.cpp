@@ -82,14 +82,12 @@ std::set<hook_kind> hook_commands::configured() const {
 
 // On a lane without hooks, so that a file system that hangs delays none of them.
 void hook_commands::find_program(hook_kind kind, caf::actor receiver, callback on_done) {
-  auto error = std::make_shared<std::string>();
+  auto found = std::make_shared<understudy::status>(understudy::done{});
   executor_.run(
       understudy::lane::sync,
-      [program = arguments_of(kind).front(), error] {
-        if (const auto found = check_program(program); !found) *error = found.error().text;
-      },
+      [program = arguments_of(kind).front(), found] { *found = check_program(program); },
       std::move(receiver),
-      understudy::task{[error, on_done = std::move(on_done)] { on_done(*error); }});
+      understudy::task{[found, on_done = std::move(on_done)] { on_done(*found); }});
 }
 
 // The event, the epoch and the reason are appended as arguments. Environment variables provide the
@@ -118,9 +116,8 @@ void hook_commands::run(const hook_call& call, caf::actor receiver, callback on_
           last = understudy::run_command(command);
         *result = last;
       },
-      std::move(receiver), understudy::task{[result, on_done = std::move(on_done)] {
-        on_done(result->succeeded ? "" : result->reason);
-      }});
+      std::move(receiver),
+      understudy::task{[result, on_done = std::move(on_done)] { on_done(result->outcome); }});
 }
 
 }  // namespace guard

@@ -250,7 +250,7 @@ dispatcher::target dispatcher::find_target(StoredMessage::Reader pending) const 
   return {entity, entity->find(pending.getType(), is_answer(pending))};
 }
 
-std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pending) {
+std::optional<std::string> dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pending) {
   const auto sender = pending.getSender();
   const auto receiver = pending.getReceiver();
   if (pending.getWantsAnswer() && !outbox_.can_answer(pending))
@@ -258,10 +258,10 @@ std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pendi
                        describe(sender), sender.getService().cStr());
 
   // Work that will run no code of the program needs no particular version.
-  if (work != 0 && outcomes_.find_park_rule(pending)) return {};
+  if (work != 0 && outcomes_.find_park_rule(pending)) return std::nullopt;
   const auto [entity, handler] = find_target(pending);
   if (is_abandonment(pending) || (is_cancellation(pending) && !find_by_ticket(outbox_, pending)))
-    return {};
+    return std::nullopt;
 
   // If the entity may have a flow, this version must know its steps. The answer to a step that can
   // no longer succeed needs no handler.
@@ -293,7 +293,7 @@ std::string dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pendi
 
   if (environment_.verdict(work) == crash_verdict::wait)
     return "a message to " + describe(receiver) + " has crashed a node, and will be retried once";
-  return {};
+  return std::nullopt;
 }
 
 dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending) {
@@ -304,10 +304,10 @@ dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending)
   // command, however, an abandonment needs no upgrade. It waits only for its request.
   const bool may_overtake = is_abandonment(pending) && find_by_ticket(outbox_, pending);
   const bool must_keep_order = has_log && !may_overtake;
-  if (reason.empty() && must_keep_order && has_messages_aside(outbox_, pending.getReceiver()))
+  if (!reason && must_keep_order && has_messages_aside(outbox_, pending.getReceiver()))
     reason = reason_of_aside(pending.getReceiver());
 
-  if (reason.empty()) {
+  if (!reason) {
     handle(work, pending);
     return ran{};
   }
@@ -316,7 +316,7 @@ dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending)
   // the channel wait, so that its senders feel the backpressure.
   const bool can_set_aside = has_log && environment_.verdict(work) == crash_verdict::run &&
                              environment_.aside_bytes() < environment_.limits().outbox_bytes;
-  if (!can_set_aside) return waits{std::move(reason)};
+  if (!can_set_aside) return waits{std::move(*reason)};
   outcomes_.note_growth();
   set_aside(outbox_, pending);
   return ran{};
@@ -326,7 +326,7 @@ std::string dispatcher::reason_of_aside(message::EntityAddress::Reader entity) {
   // The oldest message holds up the others. The list has at most one name.
   for (const auto& oldest : outbox_.names(section::aside, owner_at(entity), "", 1)) {
     auto reason = reason_to_wait(0, *stored_message{outbox_.get(section::aside, oldest)});
-    if (!reason.empty()) return reason;
+    if (reason) return *reason;
   }
   return "earlier messages to " + describe(entity) + " are set aside";
 }
@@ -354,17 +354,17 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
   const bool may_park = is_failed_by_operator(*procedure) && is_for_program(*pending) &&
                         !is_input_of_step(*pending) &&
                         (!pending->getWantsAnswer() || outbox_.can_answer(*pending));
-  if (!reason.empty() && !may_park) return waits{std::move(reason)};
+  if (reason && !may_park) return waits{std::move(*reason)};
 
   // Consume the message and handle it in one log entry.
   outbox_.put(section::procedure, procedure_name, edited_copy(*procedure, [&](auto changed) {
                 changed.getJob().setAfter(data_of(names.front()));
               }));
   outbox_.erase(section::aside, names.front());
-  if (reason.empty())
+  if (!reason)
     handle(work, *pending);
   else
-    outcomes_.fail(work, *pending, failure_kind::parked, reason);
+    outcomes_.fail(work, *pending, failure_kind::parked, *reason);
   return ran{};
 }
 
@@ -408,7 +408,7 @@ bool dispatcher::speculate(speculation& ahead, work_id work, StoredMessage::Read
   const auto to = find_target(pending);
 
   // A message that would be set aside or parked may crash its handler.
-  if (to.handler == nullptr || !reason_to_wait(work, pending).empty()) return false;
+  if (to.handler == nullptr || reason_to_wait(work, pending)) return false;
   if (has_messages_aside(outbox_, pending.getReceiver())) return false;
   if (outcomes_.find_park_rule(pending)) return false;
 
@@ -450,8 +450,7 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
     // An approval that was set aside precedes its timeout, once this version can handle it.
     if (has_run(resume_entity(owner_at(timer->getReceiver())))) return ran{};
     const auto work = work_of_timer(environment_.service_name(), name, timer->getCreatedMillis());
-    if (auto reason = reason_to_wait(work, *timer); !reason.empty())
-      return waits{std::move(reason)};
+    if (auto reason = reason_to_wait(work, *timer)) return waits{std::move(*reason)};
 
     // Erasing a timer and running its handler are one log entry.
     outbox_.erase(part, name);
@@ -598,7 +597,7 @@ void dispatcher::close_request(message::EntityAddress::Reader address, const std
 // -- Dead letters
 
 void dispatcher::handle_again(StoredMessage::Reader letter) {
-  if (auto reason = reason_to_wait(0, letter); !reason.empty()) throw rejected{reason};
+  if (auto reason = reason_to_wait(0, letter)) throw rejected{*reason};
   const auto to = find_target(letter);
   try {
     run_message(to, letter, 0);

@@ -46,9 +46,9 @@ class dispatcher {
   /// backlog has reached the service's limit.
   void invoke(message::Invoke::Reader request, capnp::MessageBuilder& reply);
 
-  /// Returns why the message or timer `pending` cannot be handled yet, or an empty string. Unknown
+  /// Returns why the message or timer `pending` cannot be handled yet, or nullopt. Unknown
   /// types occur during a rolling upgrade, and must wait for a node that knows them.
-  std::string reason_to_wait(work_id work, message::StoredMessage::Reader pending);
+  std::optional<std::string> reason_to_wait(work_id work, message::StoredMessage::Reader pending);
   /// Handles the next message of a channel, or sets it aside. If the result is `waits`, the whole
   /// channel must wait.
   [[nodiscard]] dispatch_result receive(work_id work, message::StoredMessage::Reader pending);

@@ -44,20 +44,22 @@ const service::request_type* service::first_unroutable() const {
   return nullptr;
 }
 
-std::string service::validate() const {
+status service::validate() const {
   // find() returns the first match, so any later one is a duplicate.
   for (const auto& each : requests_) {
     const std::string_view name = each.request.getShortDisplayName().cStr();
     if (find(each.id) != &each)
-      return "service " + name_ + " has two handlers for " + std::string{name} + ": remove one";
+      return failure{errc::invalid_config, "service " + name_ + " has two handlers for " +
+                                               std::string{name} + ": remove one"};
     if (find(name) != &each)
-      return "service " + name_ + " has two requests named " + std::string{name} +
-             ", but JSON calls identify a request by name: rename one";
+      return failure{errc::invalid_config,
+                     "service " + name_ + " has two requests named " + std::string{name} +
+                         ", but JSON calls identify a request by name: rename one"};
   }
   auto valid = detail::validate_receivers(receivers_);
   if (valid) valid = kinds_->validate();
-  if (!valid) return "service " + name_ + ": " + valid.error().text;
-  return {};
+  if (!valid) return failure{errc::invalid_config, "service " + name_ + ": " + valid.error().text};
+  return done{};
 }
 
 request_route service::route(std::uint64_t type, capnp::AnyPointer::Reader request,

@@ -383,8 +383,7 @@ void deployment::check_recovered(sim::node& node) {
                             until = damage.recovering.at(node.name())](const auto& snapshot) {
     const auto found = damage.recovering.find(node.name());
     if (snapshot && node.running() && found != damage.recovering.end() && found->second == until &&
-        console_.unready_reason(*node.context(), *snapshot).empty() &&
-        metadata_problem(*snapshot).empty())
+        console_.unready_reason(*node.context(), *snapshot).empty() && !metadata_problem(*snapshot))
       damage.recovering.erase(found);
   };
   node.call(

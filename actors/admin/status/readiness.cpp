@@ -207,9 +207,9 @@ std::string unready_reason(const node_context& node, const node_snapshot& view,
   return found ? found->reason : "";
 }
 
-std::string metadata_problem(const node_snapshot& view) {
+std::optional<std::string> metadata_problem(const node_snapshot& view) {
   const auto* row = view.cluster->find_assignment(metadata_group_name, 0);
-  if (row == nullptr) return {};
+  if (row == nullptr) return std::nullopt;
   if (!reaches_replicas(view, *row)) return "the metadata group has no majority";
 
   // The links suffice, so ask the local replica, if the node has one.
@@ -219,11 +219,12 @@ std::string metadata_problem(const node_snapshot& view) {
   const bool lacks_leader =
       local.service == service_state::REFUSES ||
       (local.service == service_state::WAITS && local.vote == vote_state::LOST);
-  return lacks_leader && row->involves(view.node) ? "the metadata group has no leader" : "";
+  if (lacks_leader && row->involves(view.node)) return "the metadata group has no leader";
+  return std::nullopt;
 }
 
-std::string lease_warning(const node_snapshot& view) {
-  if (!is_elastic(*view.cluster)) return {};
+std::optional<std::string> lease_warning(const node_snapshot& view) {
+  if (!is_elastic(*view.cluster)) return std::nullopt;
   for (const auto& [name, replicas] : view.services) {
     // A lease group has one partition, and its granter abstains until it knows the holder.
     if (replicas.size() != 1) continue;

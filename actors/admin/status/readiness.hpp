@@ -49,11 +49,11 @@ std::string unready_reason(const node_context& node, const node_snapshot& view,
 /// the group can bring the replica up to date.
 bool awaits_metadata(const node_snapshot& view, const timing& timeouts);
 
-/// Returns why the metadata group cannot commit, as far as the node knows, or an empty string.
-std::string metadata_problem(const node_snapshot& view);
+/// Returns why the metadata group cannot commit, as far as the node knows, or nullopt.
+std::optional<std::string> metadata_problem(const node_snapshot& view);
 
 /// Returns a warning while the node is a granter that has yet to ask the other granters who holds a
-/// lease, or an empty string. Such a node is ready, because a dead granter can prolong the wait.
-std::string lease_warning(const node_snapshot& view);
+/// lease, or nullopt. Such a node is ready, because a dead granter can prolong the wait.
+std::optional<std::string> lease_warning(const node_snapshot& view);
 
 }  // namespace understudy

@@ -106,8 +106,8 @@ void update_resource_metrics(const node_context& node) {
 }
 
 std::string readiness_warning(const node_context& node, const std::string& full_services,
-                              const std::string& metadata_problem,
-                              const std::string& lease_warning) {
+                              const std::optional<std::string>& metadata_problem,
+                              const std::optional<std::string>& lease_warning) {
   std::vector<std::string> warnings;
   // The services that reject writes are the more precise statement about the disk.
   if (!full_services.empty())
@@ -123,8 +123,8 @@ std::string readiness_warning(const node_context& node, const std::string& full_
   if (!memory.exhausted_peers.empty())
     warnings.push_back("memory limit reached on " + memory.exhausted_peers);
 
-  if (!metadata_problem.empty()) warnings.push_back(metadata_problem + ": joins and moves wait");
-  if (!lease_warning.empty()) warnings.push_back(lease_warning);
+  if (metadata_problem) warnings.push_back(*metadata_problem + ": joins and moves wait");
+  if (lease_warning) warnings.push_back(*lease_warning);
   return fmt::format("{}", fmt::join(warnings, "; "));
 }
 

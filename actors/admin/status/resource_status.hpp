@@ -5,6 +5,7 @@
 
 #include "runtime/node/context.hpp"
 
+#include <optional>
 #include <string>
 
 #include "messages/status.capnp.h"
@@ -21,7 +22,7 @@ void update_resource_metrics(const node_context& node);
 /// for lack of memory, or because the disks of `full_services` (a comma-separated list) are full,
 /// and while the metadata group lacks its majority. Appends `lease_warning` (readiness.hpp).
 std::string readiness_warning(const node_context& node, const std::string& full_services,
-                              const std::string& metadata_problem,
-                              const std::string& lease_warning);
+                              const std::optional<std::string>& metadata_problem,
+                              const std::optional<std::string>& lease_warning);
 
 }  // namespace understudy

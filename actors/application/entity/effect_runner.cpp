@@ -29,14 +29,15 @@ constexpr duration effect_lease = 5s;
 /// Keeps a fetch small enough to share a batch with its barrier (see outbox_client::fetch()).
 constexpr std::ptrdiff_t effects_per_fetch_max = 32;
 
-/// Returns why this version of the program cannot run the effect `pending`, or an empty string.
-std::string reason_to_postpone(const detail::handler_info* handler,
-                               message::StoredMessage::Reader pending) {
+/// Returns why this version of the program cannot run the effect `pending`, or nullopt.
+std::optional<std::string> reason_to_postpone(const detail::handler_info* handler,
+                                              message::StoredMessage::Reader pending) {
   if (handler == nullptr)
     return "has no handler for a pending message; finish the upgrade, or restore the handler";
   const stored_record<capnp::AnyPointer> body{pending.getBody()};
   const auto unknown = find_unknown_field(handler->request, *body);
-  return unknown.empty() ? "" : "has a pending message with " + unknown + "; finish the upgrade";
+  if (unknown.empty()) return std::nullopt;
+  return "has a pending message with " + unknown + "; finish the upgrade";
 }
 
 /// Returns the delay after the attempt `number` of `effect`. Jitter from `random` spreads the
@@ -300,8 +301,8 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
 
   // During an upgrade, a newer node may have stored an effect that this version cannot run.
   if (info != nullptr) started->handler = info->find(pending->getType());
-  if (const auto reason = reason_to_postpone(started->handler, *pending); !reason.empty()) {
-    client_.report_blocked("the effect " + destination + " " + reason, effect_lease);
+  if (const auto reason = reason_to_postpone(started->handler, *pending)) {
+    client_.report_blocked("the effect " + destination + " " + *reason, effect_lease);
     return defer(id, now_ms, effect_lease);
   }
 

@@ -114,7 +114,7 @@ class founder final : public node_actor {
       node().notices->replace(name(), {});
       return;
     }
-    const auto waiting = findings::not_initialized({node().name}, find_obstacle());
+    const auto waiting = findings::not_initialized({node().name}, find_obstacle().value_or(""));
     node().notices->replace(name(), {waiting});
 
     // Log each reason once, and not with every tick.
@@ -213,7 +213,7 @@ class founder final : public node_actor {
     if (!is_waiting())
       obstacle = describe_member();
     else if (is_initiator())
-      obstacle = find_obstacle();
+      obstacle = find_obstacle().value_or("");
     else
       obstacle = describe_other_file(node().name_of(from.node));
     (void)send_frame<message::InitReply>(from.reply_address(), {},
@@ -238,7 +238,7 @@ class founder final : public node_actor {
     if (!is_founding() || reply.getRound() != attempt_.round || !node().has_node(from.node)) return;
     attempt_.votes[from.node] = {
         reply.getRefusal(), {reply.getClusterId()}, {reply.getProposedId()}};
-    if (!find_obstacle().empty()) return;
+    if (find_obstacle()) return;
 
     // All nodes have agreed to the poll: choose the id, and ask them to prepare.
     if (attempt_.id.is_none()) {
@@ -253,9 +253,9 @@ class founder final : public node_actor {
     (void)node().send(node().id, make_view_update(node(), encode_view(first), attempt_.id));
   }
 
-  /// Returns why the current phase is not complete, or an empty string.
-  std::string find_obstacle() const {
-    if (!is_founding()) return {};
+  /// Returns why the current phase is not complete, or nullopt.
+  std::optional<std::string> find_obstacle() const {
+    if (!is_founding()) return std::nullopt;
     std::vector<std::string> silent;
     for (const auto& each : names_) {
       const auto vote = attempt_.votes.find(node_id_of(each));
@@ -265,7 +265,8 @@ class founder final : public node_actor {
       if (!has_voted || (is_preparing && vote->second.proposed_id != attempt_.id))
         silent.push_back(each);
     }
-    return silent.empty() ? "" : describe_silence(silent);
+    if (silent.empty()) return std::nullopt;
+    return describe_silence(silent);
   }
 
   // -- Every node

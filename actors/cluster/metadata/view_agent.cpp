@@ -366,30 +366,31 @@ class view_agent final : public node_actor {
 
     // A recovery of the metadata group finds no controller, so one agent carries it out.
     if (recovery_driver(*node().view(), order) != node().id) return;
-    const auto rejection = begin_generation(order);
+    const auto begun = begin_generation(order);
     // The sender repeats its request until the new view is stored.
-    if (rejection.empty() && node().view()->version == order.view_version) return;
+    if (begun && node().view()->version == order.view_version) return;
     (void)send_frame<message::ClusterCommandReply>(from.reply_address(), {}, [&](auto out) {
-      out.setRejection(rejection);
+      out.setRejection(begun ? "" : begun.error().text);
       out.setView(data_of(encode_view(*node().view())));
     });
   }
 
-  /// Starts to store the view that carries out `order`. Returns the reason for a rejection, or an
-  /// empty string.
-  std::string begin_generation(const recovery_order& order) {
+  /// Starts to store the view that carries out `order`, or rejects the order.
+  status begin_generation(const recovery_order& order) {
     auto next = *node().view();
     const auto generation = cluster_view{.version = order.view_version}.generation() + 1;
 
     // A repeated request finds the recovery complete.
-    if (next.generation() == generation && recovered_version_ == order.view_version) return {};
+    if (next.generation() == generation && recovered_version_ == order.view_version)
+      return understudy::done{};
 
     // The order is about one version of the view. The only newer view that may be on its way to the
     // disk is the result of this recovery.
     const bool is_storing_other_view =
         received_version_ > next.version && received_version_ != first_view_version(generation);
     if (next.version != order.view_version || is_storing_other_view)
-      return "the cluster view has changed since the plan; repeat the command";
+      return failure{errc::conflict,
+                     "the cluster view has changed since the plan; repeat the command"};
 
     // Apply the order as the controller would, with this node's own failure detector.
     absences absent;
@@ -398,11 +399,10 @@ class view_agent final : public node_actor {
     next.version = first_view_version(generation);
     command_context context{node().cluster, absent, node().cluster_time_ms(), node().id};
     context.uses_tls = node().access.uses_tls();
-    if (const auto applied = apply_recovery(next, order, context); !applied)
-      return applied.error().text;
+    if (const auto applied = apply_recovery(next, order, context); !applied) return applied.error();
     recovered_version_ = order.view_version;
     accept_view(std::move(next));
-    return {};
+    return understudy::done{};
   }
 
   /// Asks this node's own agent, which may run the controller, and repeats the request to all

@@ -266,8 +266,9 @@ class candidate_actor final : public role_base {
     group().fence({group().name, name, epoch(), transition_reason()}, supervisor(),
                   [receiver = supervisor(), name,
                    outcome = fence_ended{victim, view().peers[victim].nonce, now(), {}}](
-                      bool succeeded, const std::string& reason) mutable {
-                    if (!succeeded) outcome.error = "fencing " + name + " failed: " + reason;
+                      const status& fenced) mutable {
+                    if (!fenced)
+                      outcome.error = "fencing " + name + " failed: " + fenced.error().text;
                     post(receiver, outcome);
                   });
   }

@@ -63,7 +63,7 @@ struct fence_request {
   understudy::epoch epoch;  ///< The epoch of the node that takes over.
   std::string reason;
 };
-using fence_callback = std::function<void(bool succeeded, const std::string& reason)>;
+using fence_callback = std::function<void(const status& fenced)>;
 using fence_function =
     std::function<void(const fence_request&, caf::actor receiver, fence_callback callback)>;
 

@@ -85,8 +85,8 @@ std::vector<rules::contender> group_tracker::contenders(time_point now, duration
 obstacle group_tracker::ineligibility() const {
   // The supervisor's conditions take precedence over the conflict that a role has found.
   if (auto found = local.ineligibility()) return found;
-  if (address_conflict.empty()) return {};
-  return {obstacle_kind::conflict, address_conflict, "remove the address there"};
+  if (!address_conflict) return {};
+  return {obstacle_kind::conflict, *address_conflict, "remove the address there"};
 }
 
 bool group_tracker::is_member_mac(const hardware_address& mac) const {

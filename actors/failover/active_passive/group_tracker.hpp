@@ -112,9 +112,9 @@ struct group_tracker {
   understudy::epoch highest_epoch;  ///< The highest epoch that this node has seen or used.
   std::map<node_id, tracked_peer> peers;
   node_conditions local;
-  /// Describes a host outside the group that replied to a network probe for the virtual IP. Empty
-  /// if no such host was found.
-  std::string address_conflict;
+  /// Describes a host outside the group that replied to a network probe for the virtual IP, if
+  /// such a host was found.
+  std::optional<std::string> address_conflict;
   time_point listening_since{};
   /// The earliest time at which this node may try to become active again, after a failed takeover
   /// or a failure to add a virtual IP.

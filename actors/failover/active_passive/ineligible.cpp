@@ -53,7 +53,7 @@ class ineligible_actor final : public role_base {
 
   /// No event announces the end of an address conflict, so the role probes until it has ended.
   void schedule_conflict_probe() {
-    if (view().address_conflict.empty()) return;
+    if (!view().address_conflict) return;
     after(conflict_probe_interval, [this] {
       if (is_ending()) return;
       vip().probe(conflict_probe_timeout, handle(),

@@ -258,12 +258,12 @@ class passive_actor final : public role_base {
     view().conflict_probe_done = true;
     auto& conflict = view().address_conflict;
     conflict = find_address_conflict(holders);
-    if (conflict.empty()) {
+    if (!conflict) {
       check_takeover();
       return;
     }
     view().acquire_error.clear();  // The conflict explains that failure, and its end is noticed.
-    transition_to(role::ineligible, conflict);
+    transition_to(role::ineligible, *conflict);
   }
 
   /// Asks the network who uses the virtual IPs. The node does not campaign meanwhile.
@@ -273,7 +273,7 @@ class passive_actor final : public role_base {
     const auto timeout = takeover_timing().timeout();
     vip().probe(timeout, handle(), [this, timeout](const auto& holders) {
       if (is_ending()) return;
-      if (find_address_conflict(holders).empty()) {
+      if (!find_address_conflict(holders)) {
         on_conflict_probe_result(holders);
         return;
       }

@@ -243,13 +243,14 @@ std::string role_base::takeover_reason(const std::string& reason) const {
   return selection_reason.empty() ? reason : selection_reason + "; " + reason;
 }
 
-std::string role_base::find_address_conflict(const std::vector<hardware_address>& holders) {
+std::optional<std::string> role_base::find_address_conflict(
+    const std::vector<hardware_address>& holders) {
   for (const auto& mac : holders) {
     if (mac == vip().mac_address()) return "another program has added the address on this machine";
     if (!view().is_member_mac(mac))
       return "the address is in use by a foreign host, " + understudy::to_string(mac);
   }
-  return {};
+  return std::nullopt;
 }
 
 void role_base::log_event(const std::string& text) {

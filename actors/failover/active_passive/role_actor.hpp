@@ -127,8 +127,8 @@ class role_base : public supervised_role {
   /// (see group::selector_name), that component's reason is prepended.
   std::string takeover_reason(const std::string& reason) const;
   /// Describes an address conflict, given the MAC addresses that replied to a probe for the virtual
-  /// IP. Returns an empty string if all `holders` are peers in this group.
-  std::string find_address_conflict(const std::vector<hardware_address>& holders);
+  /// IP. Returns nullopt if all `holders` are peers in this group.
+  std::optional<std::string> find_address_conflict(const std::vector<hardware_address>& holders);
   void log_event(const std::string& text);
   /// Logs and counts how long this node and `rival` were both active (split brain). Reports at most
   /// once per active period.

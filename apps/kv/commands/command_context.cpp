@@ -23,12 +23,16 @@ std::string to_lower(std::string_view word) {
   return result;
 }
 
-const char* database_error(std::string_view argument) {
+understudy::status check_database(std::string_view argument) {
+  const auto invalid = [](const char* reply) {
+    return understudy::failure{understudy::errc::invalid_input, reply};
+  };
   const auto number = parse_integer(argument);
-  if (!number) return text::not_integer;
+  if (!number) return invalid(text::not_integer);
   if (!std::in_range<int>(*number))
-    return "ERR value is out of range, value must between -2147483648 and 2147483647";
-  return *number == 0 ? nullptr : "ERR DB index is out of range";
+    return invalid("ERR value is out of range, value must between -2147483648 and 2147483647");
+  if (*number != 0) return invalid("ERR DB index is out of range");
+  return understudy::done{};
 }
 
 understudy::record<Value>* command_context::find(std::string_view key) {

@@ -5,6 +5,7 @@
 /// Readers and views of a record are valid only until the record is written. A command must
 /// therefore copy a value into the reply before writing the record.
 
+#include <understudy/error.hpp>
 #include <understudy/record.hpp>
 
 #include "apps/kv/commands/commands.hpp"
@@ -41,8 +42,8 @@ inline capnp::Data::Reader as_data(std::string_view bytes) {
 bool equals_ignore_case(std::string_view word, std::string_view upper);
 /// Converts the ASCII letters of `word` to lower case.
 std::string to_lower(std::string_view word);
-/// Returns the error text for the database number `argument`, or null if the number is 0.
-const char* database_error(std::string_view argument);
+/// Fails with the text of the error reply unless `argument` is 0, the only database.
+understudy::status check_database(std::string_view argument);
 
 constexpr std::int64_t no_expiry = 0;  ///< The expiry time of a key that never expires.
 

@@ -59,7 +59,9 @@ void copy(command_context& c) {
     if (c.is_option(i, "REPLACE")) {
       replace = true;
     } else if (c.is_option(i, "DB") && i + 1 < c.argument_count()) {
-      if (const char* error = database_error(c.argument(++i))) return c.error(error);
+      ++i;
+      if (const auto valid = check_database(c.argument(i)); !valid)
+        return c.error(valid.error().text);
     } else {
       return c.error(text::syntax);
     }

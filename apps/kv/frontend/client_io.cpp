@@ -116,17 +116,18 @@ void client_io::add(std::shared_ptr<understudy::accepted_socket> socket) {
 }
 
 /// Implements server_info::claim_share.
-std::string client_io::claim_share(session& client, const understudy::login& login) {
-  if (client.has_share_of(login.user)) return {};
+understudy::status client_io::claim_share(session& client, const understudy::login& login) {
+  if (client.has_share_of(login.user)) return understudy::done{};
   auto acquired =
       shares_.acquire(login.user, server_.users->find(login)->role, sockets_.share_max());
   if (acquired) {
     client.share = std::move(*acquired);
-    return {};
+    return understudy::done{};
   }
   ++server_.rejected_connections;
   sockets_.log(client.peer, "client_refused", acquired.error().text);
-  return "ERR max number of clients reached: " + acquired.error().text;
+  return understudy::failure{acquired.error().code,
+                             "ERR max number of clients reached: " + acquired.error().text};
 }
 
 /// Removes the oldest client that still has no share from `awaiting_login_`, and returns that

@@ -49,7 +49,7 @@ class client_io {
  private:
   bool make_room();
   void add(std::shared_ptr<understudy::accepted_socket> socket);
-  std::string claim_share(session& client, const understudy::login& login);
+  understudy::status claim_share(session& client, const understudy::login& login);
   redis_client* take_oldest_without_login();
   void on_socket_change(redis_client& client);
   void read(redis_client& client);

@@ -32,6 +32,7 @@
 /// A service can be partitioned only if each request type declares the keys that it accesses.
 /// Single-record handlers do so implicitly. Other handlers need service::declare_keys().
 
+#include <understudy/error.hpp>
 #include <understudy/record.hpp>
 
 #include "runtime/core/calls/handler_traits.hpp"
@@ -401,8 +402,8 @@ class service {
   const record_kinds& kinds() const { return *kinds_; }
   /// Checks the service for duplicate handlers, duplicate request names and colliding record types.
   /// A program with an invalid service does not start.
-  /// @returns a description of the first problem, or an empty string if the service is valid.
-  std::string validate() const;
+  /// @returns errc::invalid_config with a description of the first problem, if there is one.
+  status validate() const;
   /// @internal Returns the entity types and effects, in the order of registration.
   const std::vector<detail::receiver_info>& receivers() const { return receivers_; }
   /// Returns true if any handler captures variables and so may hold state outside the records.

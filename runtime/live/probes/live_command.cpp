@@ -38,8 +38,8 @@ void inherit_other_variables(std::vector<std::string>& environment) {
 }
 
 /// Starts a program. Its output goes to this process's stderr, or nowhere if `silent` is true.
-started_command start(const std::vector<std::string>& argv, std::vector<std::string> environment,
-                      bool silent) {
+result<started_command> start(const std::vector<std::string>& argv,
+                              std::vector<std::string> environment, bool silent) {
   inherit_other_variables(environment);
   posix_spawn_file_actions_t actions;
   posix_spawnattr_t attributes;
@@ -72,11 +72,11 @@ started_command start(const std::vector<std::string>& argv, std::vector<std::str
   ::posix_spawnattr_destroy(&attributes);
   ::posix_spawn_file_actions_destroy(&actions);
 
-  // A pidfd lets the caller wait for the exit with a timeout.
   if (error != 0)
-    process.error = argv.front() + " cannot be started: " + std::strerror(error);
-  else
-    process.pidfd = owned_socket{static_cast<int>(::syscall(SYS_pidfd_open, process.pid, 0))};
+    return failure{errc::io_failed, argv.front() + " cannot be started: " + std::strerror(error)};
+
+  // A pidfd lets the caller wait for the exit with a timeout.
+  process.pidfd = owned_socket{static_cast<int>(::syscall(SYS_pidfd_open, process.pid, 0))};
   return process;
 }
 
@@ -84,8 +84,9 @@ started_command start(const std::vector<std::string>& argv, std::vector<std::str
 
 command_result run_command(const command_line& line) {
   // If stderr is blocked or closed, discard the program's output so that the program can still run.
-  const auto program = start(line.arguments, line.environment, !is_stderr_writable());
-  if (!program.error.empty()) return {false, program.error};
+  const auto started = start(line.arguments, line.environment, !is_stderr_writable());
+  if (!started) return {started.error()};
+  const auto& program = *started;
 
   const auto outlasts = [&](std::chrono::milliseconds time) {
     return !is_readable_within(time, program.pidfd.get());
@@ -95,25 +96,30 @@ command_result run_command(const command_line& line) {
     // A program may survive even SIGKILL for a while, and waitpid() would then block.
     ::kill(-program.pid, SIGKILL);
     if (outlasts(std::chrono::seconds{1}))
-      return {false, "process " + std::to_string(program.pid) + " hangs, and cannot be killed",
+      return {failure{errc::timed_out,
+                      "process " + std::to_string(program.pid) + " hangs, and cannot be killed"},
               program.pid};
   }
 
-  int status = 0;
-  retry_interrupted([&] { return ::waitpid(program.pid, &status, 0); });
-  if (timed_out) return {false, "killed after " + std::to_string(line.timeout.count()) + " ms"};
-  return result_of(status);
+  int wait_status = 0;
+  retry_interrupted([&] { return ::waitpid(program.pid, &wait_status, 0); });
+  if (timed_out)
+    return {
+        failure{errc::timed_out, "killed after " + std::to_string(line.timeout.count()) + " ms"}};
+  return {exit_outcome_of(wait_status)};
 }
 
-started_command start_without_output(const std::vector<std::string>& argv,
-                                     const std::vector<std::string>& environment) {
+result<started_command> start_without_output(const std::vector<std::string>& argv,
+                                             const std::vector<std::string>& environment) {
   return start(argv, environment, true);
 }
 
-command_result result_of(int status) {
-  if (WIFSIGNALED(status)) return {false, "signal " + std::to_string(WTERMSIG(status))};
-  const auto code = WEXITSTATUS(status);
-  return {code == 0, code == 0 ? "" : "exit code " + std::to_string(code)};
+status exit_outcome_of(int wait_status) {
+  if (WIFSIGNALED(wait_status))
+    return failure{errc::io_failed, "signal " + std::to_string(WTERMSIG(wait_status))};
+  const auto code = WEXITSTATUS(wait_status);
+  if (code != 0) return failure{errc::io_failed, "exit code " + std::to_string(code)};
+  return done{};
 }
 
 }  // namespace understudy

@@ -2,6 +2,8 @@
 /// Runs external programs for hooks, fencing and health checks. Each program gets its own process
 /// group, an empty signal mask, the environment of this process, and /dev/null as stdin.
 
+#include <understudy/error.hpp>
+
 #include "runtime/core/transport/socket.hpp"
 
 #include <chrono>
@@ -19,9 +21,8 @@ struct command_line {
 };
 
 struct command_result {
-  bool succeeded = false;
-  /// The cause of a failure, such as "exit code 1", "signal 15" or "killed after 5000 ms".
-  std::string reason;
+  /// The text of a failure is its cause, such as "exit code 1" or "killed after 5000 ms".
+  status outcome = done{};
   /// The process id of a program that has survived the kill, or -1. The caller must call waitpid().
   pid_t survivor = -1;
 };
@@ -37,13 +38,12 @@ struct started_command {
   /// A descriptor that becomes readable when the child process exits. The descriptor's owner must
   /// then call waitpid().
   owned_socket pidfd;
-  std::string error;  ///< The reason why the program could not be started. Empty on success.
 };
 /// Starts a program in the background and discards the program's output. `environment` has
 /// additional variables.
-started_command start_without_output(const std::vector<std::string>& argv,
-                                     const std::vector<std::string>& environment);
-/// Converts a waitpid() status to a command_result.
-command_result result_of(int status);
+result<started_command> start_without_output(const std::vector<std::string>& argv,
+                                             const std::vector<std::string>& environment);
+/// Converts a status from waitpid() to a success, or to a failure such as "signal 15".
+status exit_outcome_of(int wait_status);
 
 }  // namespace understudy

@@ -91,12 +91,13 @@ kj::Promise<probe_result> probe_command(io_loop& io, const probe_request& probe,
   if (probe.command.empty())
     return unhealthy("the node's own configuration file has no command for this check");
   auto started = start_without_output(probe.command, probe.environment);
-  if (!started.error.empty()) return unhealthy(started.error);
-  process.command = std::move(started);
+  if (!started) return unhealthy(started.error().text);
+  process.command = std::move(*started);
   if (!process.command.pidfd) return unhealthy("cannot monitor the command: pidfd_open failed");
   return io.when_readable(process.command.pidfd.get()).then([&process] {
-    const auto outcome = result_of(process.reap());
-    return probe_result{outcome.succeeded, outcome.reason};
+    const auto outcome = exit_outcome_of(process.reap());
+    if (!outcome) return probe_result{false, outcome.error().text};
+    return probe_result{true, ""};
   });
 }
 

@@ -210,7 +210,7 @@ TEST(StoredNames, OfRenamedStepsDoNotAppearInARefusedOrder) {
 
 TEST(StoredNames, OfStepsAreUnique) {
   const auto bank = bank_with_plan("ab", [](auto& step) { step.stored_name = "a"; });
-  EXPECT_THAT(bank.services[0].validate(), HasSubstr("repeated former name"));
+  EXPECT_THAT(bank.services[0].validate().error().text, HasSubstr("repeated former name"));
 }
 
 TEST(StoredNames, AllowARollbackUntilAChangeIsAccepted) {

@@ -192,20 +192,21 @@ TEST_F(SeveralKinds, AreCountedScannedAndClearedSeparately) {
 }
 
 TEST_F(SeveralKinds, FailValidationWithoutDistinctNames) {
-  EXPECT_EQ(tested.validate(), "");
-  EXPECT_THAT(bank_with_holders().validate(),
+  EXPECT_TRUE(tested.validate());
+  EXPECT_THAT(bank_with_holders().validate().error().text,
               testing::AllOf(testing::HasSubstr("Account and Holder have the same keys"),
                              testing::HasSubstr("kind<Holder>(")));
-  EXPECT_EQ(bank_with_holders().kind<Holder>("").validate(), "")
+  EXPECT_TRUE(bank_with_holders().kind<Holder>("").validate())
       << "an empty name leaves the separation of keys to the handlers";
-  EXPECT_THAT(bank_with_holders().kind<Holder>("x").kind<Account>("x").validate(),
+  EXPECT_THAT(bank_with_holders().kind<Holder>("x").kind<Account>("x").validate().error().text,
               testing::HasSubstr("both named"));
 }
 
 TEST_F(Service, RejectsTwoHandlersForOneRequest) {
-  EXPECT_EQ(tested.validate(), "");
+  EXPECT_TRUE(tested.validate());
   tested.on<Deposit, Balance>([](records<Account>&, Deposit::Reader, Balance::Builder) {});
-  EXPECT_EQ(tested.validate(), "service bank has two handlers for Deposit: remove one");
+  EXPECT_EQ(tested.validate().error().text,
+            "service bank has two handlers for Deposit: remove one");
 }
 
 TEST(CompositeKey, DiffersForDifferentComponents) {

@@ -156,12 +156,12 @@ class leader_watcher final : public node_actor {
     return {is_own, is_own ? "" : subject + " serves " + service_};
   }
 
-  /// Returns why the node `id` could not take the address, or an empty string if it could.
-  std::string problem_of(node_id id) const {
+  /// Returns why the node `id` could not take the address, or nullopt if it could.
+  std::optional<std::string> problem_of(node_id id) const {
     const auto& name = node().name_of(id);
     if (!node().observed->links.is_running(id)) return name + " is unreachable";
     const auto [fitness, reason] = report_of(id);
-    if (fitness < address_fitness::doubtful) return {};
+    if (fitness < address_fitness::doubtful) return std::nullopt;
     return fitness == address_fitness::unfit
                ? fmt::format("{} cannot hold it: {}", name, reason)
                : fmt::format("{} failed to add it last time: {}", name, reason);
@@ -186,7 +186,7 @@ class leader_watcher final : public node_actor {
   std::optional<finding> find_missing_standby(const std::vector<node_id>& standbys) const {
     std::vector<std::string> problems;
     for (const auto each : standbys)
-      if (auto problem = problem_of(each); !problem.empty()) problems.push_back(std::move(problem));
+      if (auto problem = problem_of(each)) problems.push_back(std::move(*problem));
     // Even a fit standby is of no use without a majority.
     if (problems.size() < standbys.size()) return find_missing_majority(node().id);
     return findings::no_standby({node().name}, service_,

@@ -63,15 +63,16 @@ std::optional<hook_call> hook_schedule::start_next(time_point now) {
   return wanted_;
 }
 
-void hook_schedule::on_ended(const std::string& error, time_point now) {
+void hook_schedule::on_ended(const status& outcome, time_point now) {
   const auto ended = *std::exchange(running_, std::nullopt);
   last_kind_ = ended.kind;
-  last_error_ = error;
+  last_error_.reset();
+  if (!outcome) last_error_ = outcome.error().text;
 
   // The hook of the newer role is due already, whatever became of this one.
   if (ended.is_superseded) return;
-  failures_ = error.empty() ? 0 : failures_.value_or(0) + 1;
-  if (error.empty()) return;
+  failures_ = outcome ? 0 : failures_.value_or(0) + 1;
+  if (outcome) return;
   due_at_ = now + backoff{retry_min_, retry_max_}.delay(*failures_ - 1);
 }
 
@@ -83,8 +84,8 @@ std::optional<time_point> hook_schedule::retry_at() const {
   return failures_ > 0u && !running_ ? due_at_ : std::nullopt;
 }
 
-std::string hook_schedule::last_error() const {
-  return wanted_ && wanted_->kind == last_kind_ ? last_error_ : "";
+std::optional<std::string> hook_schedule::last_error() const {
+  return wanted_ && wanted_->kind == last_kind_ ? last_error_ : std::nullopt;
 }
 
 workload_state hook_schedule::state() const {

@@ -7,6 +7,8 @@
 /// and those of the roles in between are skipped. A failed hook is repeated with an exponential
 /// backoff until it succeeds or the role changes, as in a reconciliation loop.
 
+#include <understudy/error.hpp>
+
 #include "actors/failover/active_passive/roles.hpp"
 
 #include <optional>
@@ -43,8 +45,8 @@ class hook_schedule {
   void repeat_active(std::string reason);
   /// Returns the hook that is due at `now` and records its start, or returns nullopt.
   std::optional<hook_call> start_next(time_point now);
-  /// Records the end of the running hook. `error` is empty if the hook has succeeded.
-  void on_ended(const std::string& error, time_point now);
+  /// Records the end of the running hook.
+  void on_ended(const status& outcome, time_point now);
 
   /// Returns the hook of the latest role, whether or not it has run.
   const std::optional<hook_call>& wanted() const { return wanted_; }
@@ -53,9 +55,10 @@ class hook_schedule {
   std::optional<time_point> retry_at() const;
   /// Returns the state of wanted(). It is `starting` until the first run has ended.
   workload_state state() const;
-  /// Returns the error of the last run that has ended, if that was the hook of wanted(). A run for
-  /// an earlier role counts too, so that a flapping role cannot hide a failing hook.
-  std::string last_error() const;
+  /// Returns the error of the last run that has ended, if that was a failed run of the hook of
+  /// wanted(). A run for an earlier role counts too, so that a flapping role cannot hide a failing
+  /// hook.
+  std::optional<std::string> last_error() const;
 
  private:
   /// A hook that is in progress.
@@ -74,7 +77,7 @@ class hook_schedule {
   /// The consecutive failures of `wanted_`, or nullopt if no run has ended yet.
   std::optional<unsigned> failures_;
   hook_kind last_kind_ = hook_kind::passive;  ///< Of the last run that has ended.
-  std::string last_error_;
+  std::optional<std::string> last_error_;
 };
 
 }  // namespace rules

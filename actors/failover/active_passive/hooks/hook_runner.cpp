@@ -88,22 +88,25 @@ class hook_runner final : public node_actor {
   void fence(const fence_order& order) {
     const auto& request = order.request;
     guard_.executor->run({hook_kind::fence, request.epoch, request.reason, request.victim},
-                         handle(), [this, order](const std::string& error) {
-                           if (!error.empty()) record_failure(hook_kind::fence, error);
-                           post(order.receiver, task{[callback = order.callback, error] {
-                                  callback(error.empty(), error);
-                                }});
+                         handle(), [this, order](const status& fenced) {
+                           if (!fenced) record_failure(hook_kind::fence, fenced.error().text);
+                           post(order.receiver,
+                                task{[callback = order.callback, fenced] { callback(fenced); }});
                          });
   }
 
-  void on_hook_ended(hook_kind kind, const std::string& error) {
+  void on_hook_ended(hook_kind kind, const status& outcome) {
     if (kind == hook_kind::active) ++active_runs_;
-    if (!error.empty()) record_failure(kind, error);
-    schedule_.on_ended(error, now());
+    if (!outcome) record_failure(kind, outcome.error().text);
+    schedule_.on_ended(outcome, now());
 
     // Only a success of the hook `active` clears the error with which it kept failing.
-    const bool is_conclusive = error.empty() || schedule_.state() == workload_state::keeps_failing;
-    if (kind == hook_kind::active && is_conclusive) lasting_error_ = error;
+    if (kind == hook_kind::active) {
+      if (outcome)
+        lasting_error_.reset();
+      else if (schedule_.state() == workload_state::keeps_failing)
+        lasting_error_ = outcome.error().text;
+    }
 
     proceed();
     await_retry();
@@ -120,11 +123,11 @@ class hook_runner final : public node_actor {
     // A hook that is not configured succeeds at once.
     if (const auto call = schedule_.start_next(now())) {
       if (guard_.hooks.contains(call->kind))
-        guard_.executor->run(*call, handle(), [this, kind = call->kind](const std::string& error) {
-          on_hook_ended(kind, error);
+        guard_.executor->run(*call, handle(), [this, kind = call->kind](const status& outcome) {
+          on_hook_ended(kind, outcome);
         });
       else
-        schedule_.on_ended({}, now());
+        schedule_.on_ended(understudy::done{}, now());
     }
 
     // A shutdown waits for a running hook, whose end calls this function again.
@@ -153,19 +156,21 @@ class hook_runner final : public node_actor {
   /// Looks for the program of the hook `kind` now and periodically, and reports each change.
   void watch_program(hook_kind kind) {
     if (is_stopping()) return;
-    guard_.executor->find_program(kind, handle(), [this, kind](const std::string& error) {
+    guard_.executor->find_program(kind, handle(), [this, kind](const status& found) {
       after(program_search_interval, [this, kind] { watch_program(kind); });
+      std::optional<std::string> error;
+      if (!found) error = found.error().text;
       auto& known_error = program_errors_[kind];
       if (known_error == error) return;
       known_error = error;
-      if (!error.empty())
+      if (error)
         node().ports.log->write(severity::event, group_name_ + ": " + missing_program(kind).reason);
       publish();
     });
   }
 
   finding missing_program(hook_kind kind) const {
-    return findings::hook_missing({node().name}, to_string(kind), program_errors_.at(kind));
+    return findings::hook_missing({node().name}, to_string(kind), *program_errors_.at(kind));
   }
 
   /// Tells the group whether a takeover would lack a program, and returns a warning for each hook
@@ -174,7 +179,7 @@ class hook_runner final : public node_actor {
     std::vector<finding> notices;
     obstacle found;
     for (const auto& [kind, error] : program_errors_) {
-      if (error.empty()) continue;
+      if (!error) continue;
       const auto& missing = notices.emplace_back(missing_program(kind));
       // Only these two hooks are part of a takeover.
       if (kind == hook_kind::active)
@@ -211,7 +216,7 @@ class hook_runner final : public node_actor {
   }
 
   void publish_metrics() {
-    const bool is_failing = !schedule_.last_error().empty();
+    const bool is_failing = schedule_.last_error().has_value();
     for (const auto kind : guard_.hooks) {
       // Create the counter, so that its series exists before the first failure.
       failure_counter(kind);
@@ -219,7 +224,7 @@ class hook_runner final : public node_actor {
       // The group repeats a failed fence by itself, and reports it as an obstacle.
       if (kind == hook_kind::fence) continue;
       const bool fails_now = is_failing && schedule_.wanted()->kind == kind;
-      const bool failed_before = kind == hook_kind::active && !lasting_error_.empty();
+      const bool failed_before = kind == hook_kind::active && lasting_error_;
       node()
           .metrics
           ->make_gauge("understudy_vip_hook_failing",
@@ -236,20 +241,21 @@ class hook_runner final : public node_actor {
     if (!wanted) return;
 
     // Tell the operator of missing programs, and of the hook that fails now.
-    const bool is_failing = !schedule_.last_error().empty();
+    const bool is_failing = schedule_.last_error().has_value();
     auto notices = report_programs();
     auto text = "the hook " + to_string(wanted->kind) + " has not ended yet";
     if (is_failing) {
       notices.push_back(
-          findings::hook_failing({node().name}, to_string(wanted->kind), schedule_.last_error()));
+          findings::hook_failing({node().name}, to_string(wanted->kind), *schedule_.last_error()));
       text = notices.back().reason;
     }
 
     // An earlier failure of the hook `active` gets a notice too, unless the one above covers it.
     const bool wants_active = wanted->kind == hook_kind::active;
-    if (!lasting_error_.empty() && !(is_failing && wants_active))
-      notices.push_back(wants_active ? findings::hook_unconfirmed({node().name}, lasting_error_)
-                                     : findings::hook_failed_before({node().name}, lasting_error_));
+    if (lasting_error_ && !(is_failing && wants_active))
+      notices.push_back(wants_active
+                            ? findings::hook_unconfirmed({node().name}, *lasting_error_)
+                            : findings::hook_failed_before({node().name}, *lasting_error_));
     node().notices->replace(name(), std::move(notices));
 
     // The hook `active` is the group's workload, by which it decides whether to give way.
@@ -262,14 +268,15 @@ class hook_runner final : public node_actor {
   std::string group_name_;
   bool is_witness_;
   hooks_and_checks guard_;
-  std::map<hook_kind, std::string> program_errors_;  ///< Empty for a program that was found.
+  /// Why the program of each hook is missing, or nullopt if it was found.
+  std::map<hook_kind, std::optional<std::string>> program_errors_;
   rules::hook_schedule schedule_;
   /// For each check that has a result, the failure or an empty string.
   std::map<std::string, std::string> check_errors_;
   std::uint64_t active_runs_ = 0;  ///< The runs of the hook `active` that have ended.
   /// The error with which the hook `active` kept failing. Outlasts the role, until that hook
   /// succeeds.
-  std::string lasting_error_;
+  std::optional<std::string> lasting_error_;
 };
 
 /// The probe of the lease file costs one sync, so it is much rarer than a heartbeat: once per

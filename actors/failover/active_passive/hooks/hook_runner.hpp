@@ -32,15 +32,15 @@ namespace understudy::active_passive {
 /// The port through which the hooks run.
 class hook_executor {
  public:
-  /// Receives why the hook has failed, such as "exit code 1", or an empty string after a success.
-  using callback = std::function<void(const std::string& error)>;
+  /// Receives the outcome. The text of a failure is a short cause, such as "exit code 1".
+  using callback = std::function<void(const status&)>;
 
   virtual ~hook_executor() = default;
   /// Starts a hook without blocking, and runs `on_done` in the context of `receiver` when the hook
   /// has ended, or has been killed after its timeout. A fence does not wait for other hooks.
   virtual void run(const hook_call& call, caf::actor receiver, callback on_done) = 0;
-  /// Looks for the program of a hook without running it or blocking. `on_done` receives why the
-  /// program could not be started, or an empty string.
+  /// Looks for the program of a hook without running it or blocking. `on_done` receives a
+  /// failure if the program could not be started.
   virtual void find_program(hook_kind kind, caf::actor receiver, callback on_done) = 0;
 };
 

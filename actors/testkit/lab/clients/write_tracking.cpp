@@ -152,7 +152,7 @@ void write(const tracked_request& from, message::TrackedRequest::Builder to) {
 }
 
 understudy::service with_write_tracking(const understudy::service& inner) {
-  if (const auto error = inner.validate(); !error.empty()) throw std::invalid_argument{error};
+  if (const auto valid = inner.validate(); !valid) throw std::invalid_argument{valid.error().text};
 
   // The IDs must share the fate of the effects: if concurrent writes merge, so do their IDs.
   return has_mergeable_records(inner) ? wrap_service<message::MergedWriteIds>(inner)

@@ -80,8 +80,7 @@ int transfer_leadership(const discovered_cluster& found, lead_options options) {
   capnp::MallocMessageBuilder arena;
   auto cluster = arena.initRoot<message::ClusterStatus>();
   collect_cluster_status(found, cluster);
-  if (const auto reason = total_failure_of(cluster.asReader()); !reason.empty())
-    report_failure(reason);
+  if (const auto reason = total_failure_of(cluster.asReader())) report_failure(*reason);
   if (config.find_node(options.node) == nullptr)
     return usage_error("there is no node " + options.node + "; `nodes list` shows the names");
   std::uint64_t epoch = 0;

@@ -49,7 +49,8 @@ class cluster_survey {
     if (!statuses_.empty()) return metadata::plan_recovery(*found_.view, lost, statuses_);
     return failure{errc::invalid_input,
                    "nothing was changed: no node responds (" +
-                       total_failure_of(arena_.getRoot<message::ClusterStatus>()) + ")"};
+                       total_failure_of(arena_.getRoot<message::ClusterStatus>()).value_or("") +
+                       ")"};
   }
 
   bool is_pending() const {

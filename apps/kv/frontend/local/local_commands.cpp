@@ -21,9 +21,9 @@ void echo(local_call& c) {
 }
 
 void select(local_call& c) {
-  const char* error = database_error(c.arguments[1]);
-  c.client.record_change(session_settings::database, error == nullptr);
-  if (error != nullptr) return c.writer.error(error);
+  const auto valid = check_database(c.arguments[1]);
+  c.client.record_change(session_settings::database, static_cast<bool>(valid));
+  if (!valid) return c.writer.error(valid.error().text);
   c.writer.ok();
 }
 

@@ -53,9 +53,9 @@ struct server_info {
   /// The current users, or null if every client has all rights.
   std::shared_ptr<const understudy::user_table> users;
   /// Counts the connection against the share of the user of `login`, and sets session::share.
-  /// Returns the error reply if the share is used up, and otherwise an empty string.
-  std::function<std::string(session&, const understudy::login&)> claim_share =
-      [](session&, const understudy::login&) { return std::string{}; };
+  /// Fails with the text of the error reply if the share is used up.
+  std::function<understudy::status(session&, const understudy::login&)> claim_share =
+      [](session&, const understudy::login&) { return understudy::status{understudy::done{}}; };
   /// Counts and logs a refused command.
   std::function<void(understudy::denial, const session&)> report_denial = [](understudy::denial,
                                                                              const session&) {};

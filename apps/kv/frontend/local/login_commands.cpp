@@ -68,8 +68,8 @@ bool log_in(local_call& c, std::string_view name, std::string_view secret) {
   if (!c.server.users && is_default) return true;
   if (c.server.users)
     if (auto login = c.server.users->log_in(is_default ? "" : name, secret)) {
-      if (const auto error = c.server.claim_share(c.client, *login); !error.empty()) {
-        c.writer.error(error);
+      if (const auto claimed = c.server.claim_share(c.client, *login); !claimed) {
+        c.writer.error(claimed.error().text);
         c.next = after_reply::close;
         return false;
       }

@@ -106,10 +106,10 @@ void connection::demand_login(const server_info& server) {
 /// refusing the connection.
 bool connection::claim_share(const server_info& server) {
   if (session_.has_share_of(session_.login.user)) return true;
-  const auto error = server.claim_share(session_, session_.login);
-  if (error.empty()) return true;
+  const auto claimed = server.claim_share(session_, session_.login);
+  if (claimed) return true;
   state_ = state::refused;
-  reply_error(error);
+  reply_error(claimed.error().text);
   return false;
 }
 

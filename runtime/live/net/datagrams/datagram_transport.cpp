@@ -131,13 +131,14 @@ void datagram_transport::receive(const bound_socket& bound) {
     if (received < 0) return;
     const auto reason =
         deliver(bound.local, from, {buffer.data(), static_cast<std::size_t>(received)});
-    if (!reason.empty() && handlers_.on_dropped) handlers_.on_dropped(bound.local, from, reason);
+    if (reason && handlers_.on_dropped) handlers_.on_dropped(bound.local, from, *reason);
   }
 }
 
-/// Returns the reason why the datagram was dropped, or an empty string.
-std::string_view datagram_transport::deliver(std::size_t local, const resolved_address& from,
-                                             std::span<const std::byte> datagram) {
+/// Returns the reason why the datagram was dropped, which is the label of a metric, or nullopt.
+std::optional<std::string_view> datagram_transport::deliver(std::size_t local,
+                                                            const resolved_address& from,
+                                                            std::span<const std::byte> datagram) {
   using verdict = datagram_keyring::verdict;
   // Authenticate before decoding, so that a stranger's bytes never reach the parser.
   const auto verified = keyring_ != nullptr
@@ -151,7 +152,7 @@ std::string_view datagram_transport::deliver(std::size_t local, const resolved_a
   // A node may sign only frames that name itself as the sender.
   if (keyring_ != nullptr && f->head().from.node != verified.sender) return "unauthenticated";
   handlers_.on_frame(local, from, *f);
-  return {};
+  return std::nullopt;
 }
 
 void count_dropped_datagram(metrics& registry, std::string_view reason) {

@@ -17,6 +17,7 @@
 #include "runtime/ports/clock.hpp"
 
 #include <functional>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -80,8 +81,8 @@ class datagram_transport {
   const bound_socket* find_socket(std::size_t local, const resolved_address& to) const;
   void run();
   void receive(const bound_socket& bound);
-  std::string_view deliver(std::size_t local, const resolved_address& from,
-                           std::span<const std::byte> datagram);
+  std::optional<std::string_view> deliver(std::size_t local, const resolved_address& from,
+                                          std::span<const std::byte> datagram);
   void read_errors(const bound_socket& bound);
 
   std::vector<bound_socket> sockets_;

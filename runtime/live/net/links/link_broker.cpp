@@ -422,17 +422,17 @@ void link_broker::on_handshake_frame(const link_connection_ptr& connection, cons
   const auto reason = handshake
                           ? admission_->check(*handshake, remote, dialed_name(*connection), tls)
                           : link_rejection{"the first frame is not a valid Hello"};
-  if (reason.reason.empty()) {
+  if (!reason) {
     on_valid_hello(connection, *handshake);
     return;
   }
 
   // Tell an inbound node why it is rejected, so that its operator finds the reason in its log.
   admission_->report_rejection(remote + (handshake ? " (node '" + handshake->node + "')" : ""),
-                               dialed_name(*connection), reason);
-  connection->rejection = reason.reason;
+                               dialed_name(*connection), *reason);
+  connection->rejection = reason->reason;
   if (dialed == nullptr)
-    (void)connection->send_handshake_frame(make_rejection(*node_, reason));
+    (void)connection->send_handshake_frame(make_rejection(*node_, *reason));
   else
     dialed->reconnect().maximize_backoff();
   disconnect(connection);

@@ -86,40 +86,45 @@ std::optional<link_rejection> read_rejection(const frame& f) {
                         body.getOutdatedDirectory() ? exclusion::directory : exclusion::node};
 }
 
-link_rejection check_former_member(const node_context& self, const hello& handshake) {
+std::optional<link_rejection> check_former_member(const node_context& self,
+                                                  const hello& handshake) {
   const bool is_same_cluster = handshake.cluster == self.cluster &&
                                (handshake.id.is_none() || handshake.id == self.identity->id());
-  if (!is_same_cluster) return {};
+  if (!is_same_cluster) return std::nullopt;
 
   // The view may have removed the node, or given its name to another node.
   const auto view = self.view();
   if (const auto version = excluding_version(*view, handshake.node, handshake.view_version))
-    return {.reason = former_member_text(handshake.node), .removed_by_view = version};
+    return link_rejection{.reason = former_member_text(handshake.node), .removed_by_view = version};
 
   // A newer view may also know a newer data directory, in which case the sender runs on an old one.
   const bool has_outdated_directory =
       view->version > handshake.view_version &&
       names_newer_directory(*view, node_id_of(handshake.node), handshake.directory_id);
-  if (!has_outdated_directory) return {};
-  return {.reason = former_member_text(handshake.node, exclusion::directory),
-          .removed_by_view = view->version,
-          .excluded = exclusion::directory};
+  if (!has_outdated_directory) return std::nullopt;
+  return link_rejection{.reason = former_member_text(handshake.node, exclusion::directory),
+                        .removed_by_view = view->version,
+                        .excluded = exclusion::directory};
 }
 
-link_rejection check_hello(const node_context& self, const hello& handshake,
-                           std::string_view dialed, const endpoint* expected_address) {
+std::optional<link_rejection> check_hello(const node_context& self, const hello& handshake,
+                                          std::string_view dialed,
+                                          const endpoint* expected_address) {
   if (handshake.version < link_version)
-    return {"protocol version " + std::to_string(handshake.version) + " is too old"};
+    return link_rejection{"protocol version " + std::to_string(handshake.version) + " is too old"};
   if (handshake.cluster != self.cluster)
-    return {"this is cluster '" + self.cluster + "', not '" + handshake.cluster + "'"};
+    return link_rejection{"this is cluster '" + self.cluster + "', not '" + handshake.cluster +
+                          "'"};
 
   // Each side must have reached the node that it expects. A query for addresses may go to any node.
-  if (handshake.node == self.name) return {"both nodes are named '" + self.name + "'"};
+  if (handshake.node == self.name)
+    return link_rejection{"both nodes are named '" + self.name + "'"};
   if (!dialed.empty() && handshake.node != dialed)
-    return {"node '" + handshake.node + "' replied at the address of node '" + std::string{dialed} +
-            "'"};
+    return link_rejection{"node '" + handshake.node + "' replied at the address of node '" +
+                          std::string{dialed} + "'"};
   if (dialed.empty() && !handshake.wants_addresses && handshake.expected_node != self.name)
-    return {"this is node '" + self.name + "', not '" + handshake.expected_node + "'"};
+    return link_rejection{"this is node '" + self.name + "', not '" + handshake.expected_node +
+                          "'"};
 
   // An unknown node with another cluster id is reported as foreign below, which says more.
   const auto own_id = self.identity->id();
@@ -132,11 +137,11 @@ link_rejection check_hello(const node_context& self, const hello& handshake,
       self.cluster, {self.name, own_id, {}},
       {handshake.node, handshake.id, dialed.empty() ? handshake.address : std::string{}},
       expected_address ? *expected_address : endpoint{});
-  if (same) return {};
-  return {.reason = same.error().text,
-          .foreign_node = node_id_of(handshake.node),
-          .peer_cluster = handshake.id,
-          .foreign_name = handshake.node};
+  if (same) return std::nullopt;
+  return link_rejection{.reason = same.error().text,
+                        .foreign_node = node_id_of(handshake.node),
+                        .peer_cluster = handshake.id,
+                        .foreign_name = handshake.node};
 }
 
 }  // namespace understudy

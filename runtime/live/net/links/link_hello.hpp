@@ -42,7 +42,7 @@ struct hello {
   std::uint64_t directory_id = 0;  ///< See cluster_identity::directory_id().
 };
 
-/// The result of validating a handshake. An empty `reason` means that the handshake is accepted.
+/// Why a handshake is rejected, with the details on which the two nodes act.
 struct link_rejection {
   std::string reason;
   node_id foreign_node =
@@ -71,15 +71,16 @@ std::optional<hello> read_hello(const frame& f);
 std::optional<link_rejection> read_rejection(const frame& f);
 
 /// Rejects the sender of `handshake` if this node's view has removed or replaced it, or its
-/// data directory.
-link_rejection check_former_member(const node_context& self, const hello& handshake);
+/// data directory. Otherwise returns nullopt.
+std::optional<link_rejection> check_former_member(const node_context& self, const hello& handshake);
 
 /// Validates a received Hello, the first message of a connection between two nodes.
 /// @param dialed The name of the node that this node connected to. Empty for an inbound connection.
 /// @param expected_address The address at which this node expects the Hello's sender. Null if the
 ///   cluster has no node with the sender's name.
-/// @returns a link_rejection whose `reason` is empty if the Hello is valid.
-link_rejection check_hello(const node_context& self, const hello& handshake,
-                           std::string_view dialed, const endpoint* expected_address);
+/// @returns the rejection, or nullopt if the Hello is valid.
+std::optional<link_rejection> check_hello(const node_context& self, const hello& handshake,
+                                          std::string_view dialed,
+                                          const endpoint* expected_address);
 
 }  // namespace understudy

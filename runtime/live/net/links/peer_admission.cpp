@@ -33,12 +33,14 @@ peer_admission::peer_admission(node_ptr node, const peer_directory& directory)
           "understudy_links_rejected_total",
           "Connections that were rejected or failed the link handshake")) {}
 
-link_rejection peer_admission::check(hello received, const std::string& remote_address,
-                                     std::string_view dialed, const tls_channel* tls) {
+std::optional<link_rejection> peer_admission::check(hello received,
+                                                    const std::string& remote_address,
+                                                    std::string_view dialed,
+                                                    const tls_channel* tls) {
   // With TLS, the certificate must prove the name in the Hello.
   if (tls != nullptr)
     if (const auto name = directory_.certificate_name_of(received.node); !tls->peer_has_name(name))
-      return {
+      return link_rejection{
           fmt::format("node '{}' needs a certificate for {}, but presented one for [{}]; set "
                       "that node's key tls to the directory of its own certificate",
                       received.node, name, fmt::join(tls->peer_names(), ", "))};
@@ -46,16 +48,16 @@ link_rejection peer_admission::check(hello received, const std::string& remote_a
   // Reject a former member. However, a removed name may have joined again, in a view that this node
   // lacks.
   const auto sender = node_id_of(received.node);
-  if (auto former = check_former_member(*node_, received);
-      !former.reason.empty() && !may_be_guest(received))
+  if (auto former = check_former_member(*node_, received); former && !may_be_guest(received))
     return former;
 
   // A replaced node still has a certificate for its name, but not the key that the view pins.
   if (tls != nullptr && has_wrong_key(sender, *tls))
-    return {"node '" + received.node +
-            "' has a key that was revoked, or is not the key with which that name has joined; stop "
-            "a node that was "
-            "replaced, or issue a new certificate with `certs node`"};
+    return link_rejection{
+        "node '" + received.node +
+        "' has a key that was revoked, or is not the key with which that name has joined; stop "
+        "a node that was "
+        "replaced, or issue a new certificate with `certs node`"};
 
   // Admit an unknown node with a newer view as a guest, at the address that it announces.
   const auto* expected = directory_.expected_address(sender, received.address);
@@ -64,10 +66,11 @@ link_rejection peer_admission::check(hello received, const std::string& remote_a
     if (own_address && (tls == nullptr || is_accepted_by(*node_->view(), *tls)))
       return check_hello(*node_, received, dialed, &*own_address);
     if (tls != nullptr && has_pinned_key(tls->peer_names()))
-      return {"node '" + received.node + "' has joined with a token that " + node_->name +
-              " has not heard of; start a node that both know, or copy the file cluster-view from "
-              "a current node to the stopped " +
-              node_->name};
+      return link_rejection{
+          "node '" + received.node + "' has joined with a token that " + node_->name +
+          " has not heard of; start a node that both know, or copy the file cluster-view from "
+          "a current node to the stopped " +
+          node_->name};
   }
 
   // Compare the Hello with the peer's earlier ones. Clearing the address skips its check.
@@ -81,16 +84,17 @@ link_rejection peer_admission::check(hello received, const std::string& remote_a
   if (history != nullptr && tolerates_address(*history, received)) received.address.clear();
 
   // The stateless rules go first, so a clone is reported only if its Hello is otherwise valid.
-  auto reason = check_hello(*node_, received, dialed, expected);
-  if (!reason.reason.empty() || !cloned) return reason;
-  return {"node '" + received.node + "' is already connected from " + *history->linked_host +
-              " with the address " + history->last_hello.address +
-              ": a second node with the same name is connecting from " + host +
-              " with the address " + announced + ", and only one of them may run" +
-              (announced == history->last_hello.address
-                   ? "; a node that has moved is admitted once its previous link times out"
-                   : ""),
-          sender};
+  if (auto rejection = check_hello(*node_, received, dialed, expected)) return rejection;
+  if (!cloned) return std::nullopt;
+  return link_rejection{
+      "node '" + received.node + "' is already connected from " + *history->linked_host +
+          " with the address " + history->last_hello.address +
+          ": a second node with the same name is connecting from " + host + " with the address " +
+          announced + ", and only one of them may run" +
+          (announced == history->last_hello.address
+               ? "; a node that has moved is admitted once its previous link times out"
+               : ""),
+      sender};
 }
 
 bool peer_admission::is_replaced(node_id peer) const {

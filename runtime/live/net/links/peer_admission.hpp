@@ -31,11 +31,11 @@ class peer_admission {
 
   /// Validates a handshake message (Hello) that arrived from `remote_address`. `dialed` names the
   /// node that this node connected to, and is empty for an inbound connection.
-  /// @returns the reason for rejecting the handshake. An empty reason means that the handshake is
-  ///   accepted. The sender of an accepted Hello is a peer, or must be added as a guest.
+  /// @returns the rejection, or nullopt if the handshake is accepted. The sender of an accepted
+  ///   Hello is a peer, or must be added as a guest.
   /// @param tls The connection's open channel, or null if this node does not use TLS.
-  link_rejection check(hello received, const std::string& remote_address, std::string_view dialed,
-                       const tls_channel* tls);
+  std::optional<link_rejection> check(hello received, const std::string& remote_address,
+                                      std::string_view dialed, const tls_channel* tls);
 
   /// Returns true if another process has taken the name of `peer` since its last handshake.
   bool is_replaced(node_id peer) const;

@@ -679,7 +679,7 @@ TEST_F(ReadinessRules, WaitsOnlyUntilAGranterHasLoadedItsGrant) {
   auto seen = view_from("a", "bcd");
   const replica_condition empty{service::FORWARDS, vote::ABSTAINS};
   EXPECT_EQ(broken_rule(seen, empty), std::nullopt);
-  EXPECT_EQ(lease_warning(seen), "");
+  EXPECT_EQ(lease_warning(seen), std::nullopt);
   seen.services["kv"].emplace(0, frame_of(empty));
   EXPECT_EQ(lease_warning(seen), "this node does not grant the lease of kv yet");
 }

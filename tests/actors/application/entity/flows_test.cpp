@@ -115,7 +115,7 @@ class one_partition : public testing::Test {
     for (bool has_progress = true; std::exchange(has_progress, false);) {
       for (const auto& name : names(section::message)) {
         const std::string bytes{*hidden_.get(section::message, name)};
-        if (!handlers().reason_to_wait(++work_, *stored_message{bytes}).empty()) break;
+        if (handlers().reason_to_wait(++work_, *stored_message{bytes})) break;
         hidden_.erase(section::message, name);
         handlers().handle(work_, *stored_message{bytes});
         has_progress = true;

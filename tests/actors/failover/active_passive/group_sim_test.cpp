@@ -210,8 +210,12 @@ TEST(ActivePassive, PassiveFencesFormerActiveBeforeTakeover) {
        .fence = [fence_requests, &fence_succeeds](const auto& request, const caf::actor& receiver,
                                                   active_passive::fence_callback then) {
          fence_requests->push_back(request);
-         caf::anon_send(receiver,
-                        task{[then, &fence_succeeds] { then(fence_succeeds, "no power switch"); }});
+         caf::anon_send(receiver, task{[then, &fence_succeeds] {
+                          if (fence_succeeds)
+                            then(done{});
+                          else
+                            then(failure{errc::io_failed, "no power switch"});
+                        }});
        }}};
   ASSERT_TRUE(group.settles("a"));
   EXPECT_TRUE(fence_requests->empty()) << "there is no former active node to fence";

@@ -240,8 +240,9 @@ TEST(HookSchedule, RunsOnlyTheHookOfTheLatestRoleAfterTheRunningHook) {
   schedule.on_role_changed({"vip", role::passive, {1}, ""});
   schedule.on_role_changed({"vip", role::ineligible, {1}, "", obstacle_kind::check});
   EXPECT_FALSE(schedule.start_next(at(0s)));
-  schedule.on_ended("exit code 1", at(1s));
-  EXPECT_EQ(schedule.last_error(), "") << "the failure of a superseded hook does not matter";
+  schedule.on_ended(failure{errc::io_failed, "exit code 1"}, at(1s));
+  EXPECT_EQ(schedule.last_error(), std::nullopt)
+      << "the failure of a superseded hook does not matter";
   EXPECT_EQ(schedule.start_next(at(1s))->kind, hook_kind::fault);
 }
 
@@ -251,7 +252,7 @@ TEST(HookSchedule, ReportsTheFailureOfARunFromAnEarlierEpoch) {
   ASSERT_TRUE(schedule.start_next(at(0s)));
   schedule.on_role_changed({"vip", role::passive, {2}, ""});
   schedule.on_role_changed({"vip", role::active, {3}, ""});
-  schedule.on_ended("exit code 1", at(1s));
+  schedule.on_ended(failure{errc::io_failed, "exit code 1"}, at(1s));
   EXPECT_EQ(schedule.last_error(), "exit code 1");
   EXPECT_EQ(schedule.start_next(at(1s))->epoch, epoch{3});
   schedule.on_role_changed({"vip", role::passive, {4}, ""});
@@ -265,7 +266,7 @@ TEST(HookSchedule, RetriesWithABoundedBackoff) {
   auto now = at(0s);
   for (const auto delay : {1s, 2s, 3s, 3s}) {
     ASSERT_TRUE(schedule.start_next(now));
-    schedule.on_ended("exit code 1", now);
+    schedule.on_ended(failure{errc::io_failed, "exit code 1"}, now);
     schedule.repeat_active("b has run its hook");
     EXPECT_EQ(schedule.retry_at(), now += delay);
   }

@@ -55,15 +55,21 @@ class sim_guard::machine_ports final : public prober, public active_passive::hoo
                       host.current.is_hook_running = false;
                       host.current.has_last_hook_failed = outcome != conduct::works;
                     }
-                    on_done(outcome == conduct::works   ? ""
-                            : outcome == conduct::fails ? "exit code 1"
-                                                        : "killed after 1000 ms");
+                    if (outcome == conduct::works)
+                      on_done(done{});
+                    else if (outcome == conduct::fails)
+                      on_done(failure{errc::io_failed, "exit code 1"});
+                    else
+                      on_done(failure{errc::timed_out, "killed after 1000 ms"});
                   }});
   }
 
   void find_program(hook_kind kind, caf::actor receiver, callback on_done) override {
     clock_->after(1ms, std::move(receiver), task{[&host = owner_[name_], kind, on_done] {
-                    on_done(host.missing_programs.contains(kind) ? "no such file" : "");
+                    if (host.missing_programs.contains(kind))
+                      on_done(failure{errc::not_found, "no such file"});
+                    else
+                      on_done(done{});
                   }});
   }
 

@@ -1,3 +1,12 @@
+// The reporter does three things whenever the ledger changes (on_ledger_changed()):
+// 1. It starts a *round*, in which it sends the ledger to each peer until that peer confirms it.
+// 2. It writes the ledger to disk.
+// 3. It tells the operator which work is *parked*, that is, no longer run because it crashed a
+//    node.
+//
+// A *handler* is a function of the application that executes requests. A handler that *blocks* the
+// event loop for too long makes its node abort. Busy heartbeats (busy_heartbeat.hpp) tell the peers
+// of such a handler beforehand, and the reporter relays that news to nodes that cannot hear them.
 #include "actors/heartbeat/crash_reporter.hpp"
 
 #include "runtime/entity/entity_host.hpp"
@@ -72,7 +81,8 @@ class crash_reporter final : public node_actor {
     const node_id blocked{relayed.getNode()};
     if (heard_.contains(blocked) || !node().has_node(blocked)) return;
     const std::chrono::milliseconds length{relayed.getMillis()};
-    // The news of the abort then takes the same way as this message.
+    // The blocked node aborts at `abort_at`. Keep the record for one heartbeat timeout longer,
+    // because the news of the abort must be relayed too.
     const auto abort_at = now() + node().timing.handler_timeout() - length;
     ledger().add_relayed_handler(
         {blocked, read_handler(relayed.getWork()), read_subject(relayed.getWork()), length}, now(),
@@ -85,6 +95,7 @@ class crash_reporter final : public node_actor {
 
   /// Handles the operator's command to run parked requests and periodic tasks again.
   void resume_work() {
+    // Mark the crashes of requests and periodic tasks as resumed, so that they no longer count.
     // Other background work keeps its crashes, which lead to a dead letter.
     const auto tasks = node().entity_host->tasks();
     const auto crashes = ledger().all();
@@ -204,7 +215,8 @@ class crash_reporter final : public node_actor {
                                     describe_crash_cause(crash.cause), describe_scope(pause));
   }
 
-  /// Pauses end by time alone. This timer only keeps the reports and the memory up to date.
+  /// Removes expired crashes once per second. A handler's pause ends by its time, with or without
+  /// this timer, which only updates the reports and the file, and frees the memory.
   void schedule_expiry() {
     if (!ledger().has_crashed_requests() || is_expiry_scheduled_) return;
     is_expiry_scheduled_ = true;

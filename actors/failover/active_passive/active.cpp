@@ -1,3 +1,19 @@
+// The active role adds the addresses (make_role_behavior()), and then extends its *hold deadline*
+// on each tick. The role ends in one of four ways:
+//
+// | cause | function | the addresses are released |
+// |---|---|---|
+// | deadline passed, or a peer wins | release_and_step_down() | at once |
+// | planned, without a successor | release_and_step_down(planned) | while draining |
+// | handover that must not overlap | release_and_hand_over() | while draining |
+// | any other handover | hand_over_while_serving() | once the successor is active |
+//
+// *Draining* means that the node still extends the deadline while it releases the addresses, so
+// that the deadline does not cut a slow release short. Every way ends in finish().
+//
+// view() is this node's record of the group (group_tracker.hpp). The *workload* is what the node
+// runs because it is active, such as the operator's hook `active`. A node is *reluctant* if it
+// should become active only for lack of another node.
 #include "actors/failover/active_passive/active.hpp"
 
 #include <caf/actor_system.hpp>
@@ -32,7 +48,7 @@ class active_actor final : public role_base {
 
  private:
   caf::behavior make_role_behavior() override {
-    // Record the activation, and forget what belonged to the way here.
+    // Record the activation, and clear what only a node that waits to take over needs.
     started_at_ = now();
     set_epoch(handoff().epoch);
     set_active_since(started_at_);
@@ -51,7 +67,8 @@ class active_actor final : public role_base {
       held_until_ = heartbeat_hold_deadline();
     }
 
-    // Tell the owner whom this node succeeds, before this node becomes the last active one.
+    // Tell the component that owns the group which node was active before. The next statement
+    // overwrites that record.
     if (group().on_activation) {
       const bool has_previous_given_way = handoff().handed_over && !view().previous.graceful;
       group().on_activation({epoch(), view().previous, has_previous_given_way});
@@ -81,7 +98,8 @@ class active_actor final : public role_base {
     else
       extend_hold(heartbeat_hold_deadline());
 
-    // Look for what no message announces: a silent peer's hook, or a better node to be active.
+    // Check three conditions that no message announces: a silent peer's hook may have ended, and
+    // another node may be better connected, or better able to run the workload.
     report_abandoned_hooks();
     hand_over_if_cut_off();
     give_way_if_failing();
@@ -220,7 +238,8 @@ class active_actor final : public role_base {
   }
 
   void on_acquired(const status& acquired) {
-    // An attempt that came too late says nothing about the interface.
+    // Report the outcome to the group's owner, unless the hold deadline has passed. An attempt that
+    // failed for lack of time does not show that the interface is broken.
     if (group().on_acquire && now() < held_until_) group().on_acquire(acquired);
     if (is_ending()) return;
     if (acquired) {
@@ -371,7 +390,9 @@ class active_actor final : public role_base {
     successor_ = successor;
     handover_reason_ = reason;
 
-    // Otherwise the successor would learn of the last hook only after its own, and repeat that.
+    // A node repeats its hook `active` if it learns that a peer's hook may have ended after its
+    // own. Send the current count of hook runs first. If the successor learned it only after its
+    // own hook, it would repeat that hook needlessly.
     if (timing().hook_timeout > duration{0}) send_heartbeat(successor);
 
     const bool must_not_overlap = tally_ || group().fence || group().release_before_handover;
@@ -461,8 +482,11 @@ class active_actor final : public role_base {
       hand_over_to(next, role::passive, view().local.workload.error);
   }
 
-  /// A peer that fell silent with a pending hook cannot report the end of that hook. Once the peer
-  /// has lost its lease, it ends the running hook, and at most one more has been started.
+  /// Assumes that the hook `active` of a silent peer has ended, once enough time has passed.
+  ///
+  /// That hook may draw the clients to the peer, so this node must repeat its own hook afterwards.
+  /// A silent peer cannot report the end. The wait therefore covers the worst case: the peer loses
+  /// its lease, ends its running hook, and runs at most one more.
   void report_abandoned_hooks() {
     if (timing().hook_timeout == duration{0}) return;
     const auto wait = timing().lease + timing().heartbeat_timeout() + timing().hook_timeout * 2;
@@ -473,7 +497,8 @@ class active_actor final : public role_base {
     }
   }
 
-  /// Only a node that all others reach can serve all requests (link_table.hpp).
+  /// Hands over to a peer that reaches more nodes than this node does. Only a node that all others
+  /// reach can serve all requests (link_table.hpp).
   void hand_over_if_cut_off() {
     const auto& links = node().observed->links;
     if (links.cut_links(node().id) == 0 || !group().selector_name.empty()) return;

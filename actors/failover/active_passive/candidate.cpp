@@ -1,3 +1,13 @@
+// A candidacy has three steps. advance() takes the next possible one after every event:
+// 1. In lease mode, request the lease until a majority of the granters has granted it.
+// 2. With fencing, *account* for each peer that may be active. Such a peer must either consent,
+//    which it does only while it holds no address, or be stopped by a fence. An operator can also
+//    *vouch* that the peer is down.
+// 3. Become active.
+// Any failure ends in abandon_candidacy().
+//
+// view() is this node's record of the group (group_tracker.hpp), and takeover() applies
+// takeover_rules.hpp to that record. handoff() is what the previous role has passed on.
 #include "actors/failover/active_passive/candidate.hpp"
 
 #include <caf/actor_system.hpp>
@@ -96,13 +106,16 @@ class candidate_actor final : public role_base {
   }
 
   void on_lease_rejected(message::LeaseReply::Reader reply, const understudy::sender& from) {
-    // The request may have overtaken the release of the previous holder, which uses another link.
+    // The granter still grants the lease to another node. That node may have released the lease
+    // already, but its LeaseRelease travels on another link, and may arrive after this node's
+    // request. So ask once more, without waiting for the next tick.
     if (reply.getHolder() != 0 && !asked_twice_.contains(from.node)) {
       asked_twice_.insert(from.node);
       (void)node().send(from.node, *request_);
     }
 
-    // Giving up would not help against a slow disk, because the next epoch needs another write.
+    // The granter is writing its lease file. Restart the campaign's timeout: a new campaign would
+    // need another write for its new epoch, and so would be no faster.
     if (reply.getWriting()) progress_at_ = now();
 
     // A granter names its own lease duration only if this node has asked for a longer one.
@@ -133,7 +146,8 @@ class candidate_actor final : public role_base {
 
   void on_fence_ended(const fence_ended& outcome) override {
     progress_at_ = now();
-    // The fence of an earlier candidacy counts only if the victim is still known to be stopped.
+    // A fence may outlast the candidacy that started it. Use the outcome only if this candidacy
+    // did. For an earlier fence, advance() finds in the view whether the victim is still stopped.
     const bool is_own_fence = std::exchange(fencing_, false);
     if (is_own_fence) {
       if (outcome.error.empty()) {
@@ -151,7 +165,9 @@ class candidate_actor final : public role_base {
     const bool is_candidate = peer.role == message::FailoverRole::CANDIDATE;
     if (is_candidate && peer.hears_this_node) rival_campaigned_at_ = now();
 
-    // Without a lease, two candidates would wait for each other's consent, so the lower one yields.
+    // Without a lease, two candidates would wait for each other's consent forever. So this node
+    // gives up if the peer precedes it in the takeover order, that is, if its rank among the two is
+    // 1.
     const bool awaits_consent = std::ranges::count(unaccounted_, from) > 0;
     const bool is_deadlocked = is_candidate && !peer.left_at && !tally_ && awaits_consent;
     if (is_deadlocked &&
@@ -187,7 +203,8 @@ class candidate_actor final : public role_base {
                   [this](node_id each) { return view().peers[each].stopped_at.has_value(); });
     const auto is_vouched_down = [this](node_id each) { return takeover().is_vouched_down(each); };
     if (std::ranges::all_of(unaccounted_, is_vouched_down)) {
-      // The operator's word outlasts the command only if the takeover succeeds.
+      // The operator vouches only until the command ends. Now that the takeover succeeds, record
+      // the peers as stopped, so that they count as such until they are heard again.
       for (const auto each : unaccounted_)
         view().peers[each].stopped_at = view().last_overrule.given_at;
       become_active();
@@ -246,7 +263,11 @@ class candidate_actor final : public role_base {
     return tally_->held_until() - now() >= rules::hold_time(timing().lease, timing().drift_ppm) / 2;
   }
 
-  /// A peer that still sends heartbeats gets time to consent, and so does any peer in a handover.
+  /// Returns true if this node should stop waiting for the consent of the peer `id`, and fence it.
+  /// - A peer that is silent, or has died while active, is fenced after fence_delay().
+  /// - Any other peer, and every peer during a handover, gets two heartbeat timeouts to consent.
+  ///   They count from the last heartbeat of a rival candidate, which must give up before it
+  ///   consents.
   bool will_not_consent(node_id id) {
     const auto& peer = view().peers[id];
     const bool has_died = peer.left_at && peer.role == message::FailoverRole::ACTIVE;
@@ -277,14 +298,16 @@ class candidate_actor final : public role_base {
   bool has_campaign_timed_out() {
     if (fencing_ || !tally_ || has_fresh_lease()) return false;
 
-    // A candidate may have to outwait the previous lease, but no wait ends a split vote.
+    // Normally, allow enough time for the previous holder's lease to expire. If a granter has
+    // promised this epoch to another node, waiting will not change that vote, so give up sooner.
     const auto campaign_timeout = has_lost_vote_
                                       ? timing().heartbeat_timeout()
                                       : (timing().lease + timing().heartbeat_timeout()) * 2;
     return now() - progress_at_ > campaign_timeout;
   }
 
-  /// Returns true if only an operator's command has allowed this candidacy, and has ended.
+  /// Returns true if an operator's takeover command has allowed this candidacy, the command has
+  /// expired, and the waits after the node's start would otherwise forbid the candidacy.
   bool has_lost_permission() {
     if (!has_started_ || fencing_) return false;
     return view().last_overrule.ends_at > started_at_ && takeover().startup_obstacle();
@@ -298,9 +321,9 @@ class candidate_actor final : public role_base {
   std::vector<node_id> unaccounted_;
   /// The last heartbeat of another candidate, which consents only after it has given up.
   time_point rival_campaigned_at_{};
-  std::uint64_t candidacy_number_ = 0;
-  bool has_renewed_early_ = false;  ///< True if a lease was requested since the last tick.
-  bool has_lost_vote_ = false;      ///< True if a granter has promised this epoch to another node.
+  std::uint64_t candidacy_number_ = 0;  ///< A random number that a valid consent repeats.
+  bool has_renewed_early_ = false;      ///< True if a lease was requested since the last tick.
+  bool has_lost_vote_ = false;  ///< True if a granter has promised this epoch to another node.
   /// Counts the lease grants of the group's nodes. Set only in lease mode.
   std::optional<rules::lease_tally> tally_;
   std::optional<frame> request_;   ///< The LeaseRequest of the latest round.

@@ -11,6 +11,7 @@ namespace {
 constexpr std::chrono::seconds conflict_probe_interval{2};
 constexpr std::chrono::milliseconds conflict_probe_timeout{200};
 
+/// The node keeps sending heartbeats in this role, and becomes passive once the cause has cleared.
 class ineligible_actor final : public role_base {
  public:
   ineligible_actor(caf::actor_config& config, role_args args)
@@ -18,7 +19,8 @@ class ineligible_actor final : public role_base {
 
  private:
   caf::behavior make_role_behavior() override {
-    // Waiting for the first checks is no fault, which changes the reason that the next role gets.
+    // The log gives the next role a different reason after a fault than after a normal start. A
+    // node that is ineligible only because its first checks have no result yet has had no fault.
     had_fault_ = transition_reason() != group().pending_checks;
     auto behavior = serve_role();
     check_eligibility();  // The cause may have cleared during the role change.

@@ -1,3 +1,14 @@
+// The passive role keeps one timer, which expires at takeover_deadline(). Each heartbeat and each
+// change of the node's conditions sets the timer anew (schedule_takeover_check()). When it fires,
+// check_takeover() makes the node a candidate, unless is_blocked() forbids that. A Handover skips
+// the timer.
+//
+// Two activities run beside the timer: maybe_preempt() on each tick, and probe_for_conflict() once
+// after the node's start.
+//
+// view() is this node's record of the group (group_tracker.hpp). If a component outside the group
+// chooses the active node (group::selector_name), only the *selected* node campaigns. A node is
+// *reluctant* if it should become active only for lack of another node.
 #include "actors/failover/active_passive/passive.hpp"
 
 #include <caf/actor_system.hpp>
@@ -151,8 +162,10 @@ class passive_actor final : public role_base {
 
   /// Returns the time at which this node becomes a candidate, unless a heartbeat intervenes.
   time_point takeover_deadline() {
-    // Find out what is known about the end of the last active node.
-    rules::active_observation observed{view().listening_since, std::nullopt, std::nullopt};
+    // The group's record may lack an active peer, so there are three sources, best first.
+    rules::active_observation observed{.listening_since = view().listening_since,
+                                       .last_contact = std::nullopt,
+                                       .left_at = std::nullopt};
     auto pace = takeover_timing();
     if (const auto* active = last_active(view())) {
       pace = timing_for(active->second);
@@ -178,10 +191,12 @@ class passive_actor final : public role_base {
   bool is_blocked() {
     if (!current_active().is_none()) return true;
 
-    // Wait for a running probe. Addresses that a peer has just released need none, as in a
-    // handover.
+    // Wait for the result of a running conflict probe, unless a peer has released the addresses
+    // since the probe began. They were in the group's hands then, as in a handover.
     if (probing_since_ > view().peer_released_at) return true;
 
+    // After its start or the return of its link, a node may just not have heard the active node
+    // yet.
     const bool has_just_connected = !view().has_met_group || view().connected_at;
     return has_just_connected && takeover().startup_obstacle();
   }
@@ -193,11 +208,12 @@ class passive_actor final : public role_base {
   }
 
   /// Returns the time until which this node yields to higher-ranked candidates: one heartbeat
-  /// timeout after the last heartbeat of such a candidate.
+  /// timeout after the last heartbeat of such a candidate. Also updates `reluctant_until_`.
   ///
-  /// This node's reluctance outlasts its cause by a timeout, because the cause may be a shared one.
-  /// At the first start, all nodes are reluctant until a majority can grant the lease. The first
-  /// node that learns of this majority must not overtake the preferred candidate.
+  /// In this comparison, the node counts as reluctant for one timeout longer than it is. At the
+  /// first start, all nodes are reluctant until a majority can grant the lease. The first node that
+  /// learns of this majority would otherwise outrank the preferred node, which still advertises its
+  /// reluctance.
   time_point defer_to_candidates_until() {
     auto own = own_contender();
     if (own.is_reluctant) reluctant_until_ = now() + timing().heartbeat_timeout();
@@ -206,6 +222,7 @@ class passive_actor final : public role_base {
     for (const auto& [node, peer] : view().peers) {
       const bool is_campaigning =
           peer.role == message::FailoverRole::CANDIDATE && peer.last_contact && !peer.left_at;
+      // A rank of 1 among the two nodes means that the peer precedes this node.
       if (is_campaigning && rules::rank(own, {{peer.priority, node, peer.is_reluctant}}) == 1)
         until = std::max(until, *peer.last_contact + timing_for(peer).timeout());
     }
@@ -262,7 +279,9 @@ class passive_actor final : public role_base {
       check_takeover();
       return;
     }
-    view().acquire_error.clear();  // The conflict explains that failure, and its end is noticed.
+    // If an attempt to add the addresses has failed, the conflict explains why. Forget that error,
+    // so that the node is not reluctant after the conflict has ended.
+    view().acquire_error.clear();
     transition_to(role::ineligible, *conflict);
   }
 
@@ -291,7 +310,7 @@ class passive_actor final : public role_base {
   /// Incremented per takeover timer, so that earlier takeover timers are ignored.
   std::uint64_t timer_generation_ = 0;
   std::optional<time_point> probing_since_;  ///< Set while the conflict probe runs.
-  bool was_selected_ = true;
+  bool was_selected_ = true;      ///< The selection before the latest change of the conditions.
   time_point reluctant_until_{};  ///< See defer_to_candidates_until().
 };
 

@@ -1,3 +1,20 @@
+// What all four roles have in common. The file has these parts:
+// 1. Handlers: the periodic tick(), the peers' heartbeats, and the supervisor's messages.
+// 2. Helpers for the roles: priorities, the choice of a successor, and lease requests.
+// 3. Sending heartbeats (fill_heartbeat()) and recording them (record_heartbeat()).
+// 4. What tick() does in every role, and the report of a split brain.
+//
+// Terms:
+// - view() is this node's record of the group (group_tracker.hpp). node().view() is the *cluster
+//   view*, which lists the cluster's nodes.
+// - The *granters* are the nodes that vote on the lease (lease_rules.hpp).
+// - To *fence* a peer is to stop it by force. A candidate fences each *rival*, a peer that could be
+//   active, unless the rival *consents* to the takeover (takeover_rules.hpp).
+// - A peer is *stopped* from its fence or its announced shutdown until it is heard again.
+// - A *nonce* is a random number that identifies one start of a node.
+// - A node is *reluctant* if it should become active only for lack of another node.
+// - The *hook* is the operator's program `active`, which draws the clients to a node that has
+//   become active. The hook that ends last wins, so the active node repeats its own after a peer's.
 #include "actors/failover/active_passive/role_actor.hpp"
 
 #include <understudy/config.hpp>
@@ -22,6 +39,8 @@ role_base::role_base(caf::actor_config& config, role_args args,
       advertised_role_(advertised_role) {
   ensure(view_ != nullptr);
 }
+
+// -- Handlers
 
 caf::behavior role_base::serve_role(dispatch_table extra_handlers) {
   // The first tick tells the peers of the new role at once.
@@ -67,7 +86,8 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
                                  const understudy::sender& from) {
   if (from.node == node().id || !node().has_node(from.node)) return;
 
-  // A new peer is the occasion to forget those that have left the cluster.
+  // Remove the records of nodes that have left the cluster. Doing so only when a record is added is
+  // enough to bound the map.
   if (!view().peers.contains(from.node))
     std::erase_if(view().peers, [this](const auto& each) { return !node().has_node(each.first); });
   auto& peer = view().peers[from.node];
@@ -75,7 +95,8 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
   // Datagrams can be reordered. Ignore a heartbeat from an older epoch of the active peer.
   if (peer.is_active() && from.epoch < peer.epoch) return;
 
-  // Compare the heartbeat with the previous one, before recording it.
+  // Find out whether the peer has run its hook. That compares the heartbeat with the previous one,
+  // so it must precede the recording. A witness never becomes active.
   const bool ran_hook =
       may_have_run_hook(peer, heartbeat) && std::ranges::count(group_->witnesses, from.node) == 0;
   record_heartbeat(peer, heartbeat, from.epoch);
@@ -87,11 +108,15 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
                          {heartbeat.getLastActiveEpoch()},
                          heartbeat.getLastActiveGraceful()});
   view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
-  const auto peer_state = peer;  // Copy, because the handler may modify the view.
+  const auto peer_state = peer;  // Copy, because on_heartbeat() may modify the view.
+
+  // Trust the peer's list of stopped nodes only if the peer hears this node. Otherwise the list may
+  // name this node too, and two running nodes could take each other for stopped.
   if (peer.hears_this_node) adopt_stopped_peers(heartbeat);
   follow_startup();
 
-  // Consent to a candidacy, but only if this node certainly holds no address and seeks none.
+  // A candidate asks for consent by a nonzero number in its heartbeat. Consent only if this node
+  // certainly holds no address and is no candidate itself.
   const bool is_idle = advertised_role_ == message::FailoverRole::PASSIVE ||
                        advertised_role_ == message::FailoverRole::INELIGIBLE;
   if (heartbeat.getCandidacy() != 0 && is_idle && !view().release_failed)
@@ -109,8 +134,10 @@ void role_base::on_conditions(const node_conditions& current) {
   on_conditions_changed();
 }
 
+/// Handles `guard takeover`, by which an operator lets a node campaign although it has not heard
+/// its peers since its start.
 void role_base::on_takeover_command(const takeover_command& command) {
-  // The command lifts the waits after a start, but cannot make the node eligible.
+  // The command cannot make the node eligible, and an active node has no use for it.
   if (advertised_role_ == message::FailoverRole::INELIGIBLE) {
     log_event(node().name + " refuses to take over: " + view().ineligible_reason());
     return;
@@ -124,7 +151,10 @@ void role_base::on_takeover_command(const takeover_command& command) {
   const auto rivals = current.rivals();
   const auto fences = group_->fence ? rivals.size() : 0;
   auto& permission = view().last_overrule;
-  permission = {now(), now() + rules::overrule_time(timing(), timing().hook_timeout, fences)};
+  permission = {.given_at = now(),
+                .ends_at = now() + rules::overrule_time(timing(), timing().hook_timeout, fences)};
+
+  // The operator's word that the nodes are down covers only those that are silent now.
   for (const auto each : rivals)
     if (command.without_fence && current.is_silent(each)) permission.vouched_down.push_back(each);
 
@@ -136,8 +166,8 @@ void role_base::on_takeover_command(const takeover_command& command) {
 void role_base::record_fence(const fence_ended& outcome) {
   view().is_fencing = false;
 
-  // Fences that fail in a row are repeated ever more rarely. A success clears the error, and the
-  // time of the retry then has no effect.
+  // Back off exponentially while fences fail. The retry time is set after a success too, but the
+  // passive role obeys it only while `fence_error` is not empty.
   const bool is_repeated = !view().fence_error.empty();
   view().fence_error = outcome.error;
   const auto first = timing().heartbeat_timeout();
@@ -145,7 +175,8 @@ void role_base::record_fence(const fence_ended& outcome) {
   view().fence_backoff = is_repeated ? series.next(view().fence_backoff) : series.first;
   view().fence_retry_at = now() + view().fence_backoff;
 
-  // A victim that was heard with a new nonce may have restarted after the fence.
+  // After a success, record the victim as stopped. If its nonce has changed since the fence began,
+  // however, it may have restarted after the fence, and may be running.
   auto& peer = view().peers[outcome.victim];
   if (outcome.error.empty() && peer.nonce == outcome.victim_nonce) {
     peer.stopped_at = outcome.began_at;
@@ -154,17 +185,20 @@ void role_base::record_fence(const fence_ended& outcome) {
   on_fence_ended(outcome);
 }
 
+/// Handles the news that the host of `node` has refused a datagram, so the peer's process is gone.
 void role_base::on_connection_refused(node_id node) {
   const auto it = view().peers.find(node);
   if (it == view().peers.end() || it->second.left_at) return;
   // If the peer has restarted, the peer's next heartbeat clears `left_at` again.
   it->second.left_at = now();
 
-  // The role reacts as it does to a farewell. It gets a copy, because it may modify the view.
+  // To the role, this is the same as a heartbeat in which the peer announces its departure. Pass a
+  // copy, because the role may modify the view.
   const auto peer_state = it->second;
   on_heartbeat(node, peer_state);
 }
 
+/// Handles a message that arrives after the role has begun to end.
 void role_base::on_late_message(const local_message& msg) {
   // Do not defer node_conditions: the supervisor passes the current value to the next role.
   if (msg.get<node_conditions>() == nullptr) defer_to_next_role(msg);
@@ -182,6 +216,8 @@ void role_base::on_exit() {
   view_.reset();
   args_ = {};
 }
+
+// -- Helpers for the roles
 
 rules::takeover_rules role_base::takeover() {
   cluster_ = node().view();
@@ -258,7 +294,8 @@ void role_base::log_event(const std::string& text) {
 }
 
 rules::lease_tally role_base::make_lease_tally() const {
-  // The shift leaves room to count the rounds without an overflow.
+  // Start at a random round, so that late replies to an earlier role match no round. Clearing the
+  // top two bits leaves room to count the rounds without an overflow.
   const auto first_round = node().ports.random->next() >> 2;
   return {rules::hold_time(timing().lease, timing().drift_ppm), first_round};
 }
@@ -281,6 +318,10 @@ void role_base::release_lease() {
   send_to_each<message::LeaseRelease>(granters().involved_nodes(), epoch_, [](auto) {});
 }
 
+// -- Sending and recording heartbeats
+
+/// Writes this node's state into `heartbeat`. Also updates `is_reluctant_`, so that this node ranks
+/// itself by the same value as its peers do.
 void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, farewell kind) {
   // The role and the rank. A node that would not take over advertises itself as ineligible, so that
   // no peer waits for it.
@@ -327,7 +368,9 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, fa
   heartbeat.setCandidacy(candidacy_);
   heartbeat.setStopped(kind == farewell::stopped && !view_->release_failed);
 
-  // The hook `active`. If this node's hook may end after theirs, the peers must repeat their own.
+  // The progress of the hook. The hook is *pending* if it runs or is about to: on a candidate, and
+  // on an active node whose hook has not succeeded yet. If this node then falls silent, the active
+  // peer must assume that the hook has run, and repeat its own.
   const bool is_workload_working =
       local.workload.epoch == epoch_ && local.workload.state == workload_state::working;
   heartbeat.setHookRuns(local.hook.ended_runs);
@@ -392,6 +435,7 @@ void role_base::broadcast_heartbeat(farewell kind) {
       [&](auto heartbeat) { fill_heartbeat(heartbeat, kind); });
 }
 
+/// Updates the record `peer` from the peer's latest heartbeat.
 void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat::Reader heartbeat,
                                  understudy::epoch sender_epoch) {
   const bool was_active = peer.is_active();
@@ -407,8 +451,9 @@ void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat:
   peer.left_at.reset();
   if (heartbeat.getLeaving()) peer.left_at = now();
 
-  // Note when a peer has released the addresses. Either it was active and now has another role, or
-  // it says farewell without having stopped, which only the active role does.
+  // Note when a peer has released the addresses, because a selected node may then campaign at once.
+  // There are two signs. Either the peer was active and now has another role. Or it announces that
+  // it is leaving without having stopped, which only the active role does, after its release.
   const bool has_changed_role = was_active && peer.role != message::FailoverRole::ACTIVE;
   const bool has_stepped_down = !was_active && heartbeat.getLeaving() && !heartbeat.getStopped();
   if (has_changed_role || has_stepped_down) view().peer_released_at = now();
@@ -439,33 +484,43 @@ void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat:
     if (each == view().nonce) peer.hears_this_node = true;
   peer.knows_this_node = peer.hears_this_node || (peer.knows_this_node && !has_restarted);
 
-  // A heartbeat from before the claim has a lower epoch, and so does not close the claim.
+  // A *claim* is the epoch in which the peer campaigns or is active. It stays open until the peer
+  // reports another role. A delayed heartbeat from before the claim also reports another role, but
+  // has a lower epoch, and must not close the claim.
   if (peer.role == message::FailoverRole::ACTIVE || peer.role == message::FailoverRole::CANDIDATE)
     peer.open_claim = std::max(peer.open_claim, std::optional{sender_epoch});
   else if (peer.open_claim <= sender_epoch)
     peer.open_claim.reset();
 
-  // A peer that is heard is running, unless this heartbeat is its last one.
+  // A peer that is heard is running. The exception is the last heartbeat of a shutdown, after which
+  // the peer need not be fenced.
   peer.stopped_at.reset();
   const bool has_shut_down = heartbeat.getStopped() && !peer.open_claim;
   if (has_shut_down && takeover().may_rely_on_shutdown(peer)) peer.stopped_at = now();
 }
 
-/// A restarted peer has forgotten its hooks. Suppose that b was cut off, became active, ran its
-/// hook and crashed. Node a learns nothing but the restart. A lease or a fence rules that out if b
-/// was last heard in the epoch in which a is still active, or was known to be stopped. Without
-/// either, only the listening time after a stop does.
+/// Returns true if the hook of `peer` may have run between its previous heartbeat and `heartbeat`.
 bool role_base::may_have_run_hook(const tracked_peer& peer,
                                   message::FailoverHeartbeat::Reader heartbeat) {
   if (timing().hook_timeout == duration{0}) return false;
 
-  // Without a restart, the peer's count of runs tells.
+  // Each heartbeat counts the hook runs since the peer's start. Without a restart, compare the
+  // counts.
   if (heartbeat.getNonce() == peer.nonce) return heartbeat.getHookRuns() > peer.hook_runs;
 
+  // After a restart, the count begins at 0 again, and may hide a run. Suppose that node b was cut
+  // off from the active node a, became active, ran its hook and crashed. Node a sees only the new
+  // nonce. It must assume a run, unless it knows that b cannot have been active meanwhile:
+  // - With a lease or fencing, two nodes are never active at once. It is enough that b was known to
+  //   be stopped, or was last heard in the epoch in which a is still active, or in a newer one.
+  // - Without either, b must have stopped so recently that it has only had time to listen, as a
+  //   node does after its start before it campaigns.
   const bool excludes_overlaps = group_->fence || group_->safety == safety::lease;
   const bool was_kept_passive =
       excludes_overlaps ? peer.stopped_at || peer.epoch >= epoch_
                         : peer.stopped_at && now() - *peer.stopped_at < timing().startup_listen;
+
+  // Even then, a hook may have been pending before the restart, or may have run since.
   return !was_kept_passive || peer.is_hook_pending || heartbeat.getHookRuns() > 0;
 }
 
@@ -484,7 +539,11 @@ void role_base::adopt_stopped_peers(message::FailoverHeartbeat::Reader heartbeat
   }
 }
 
-/// Ends the waits that follow the node's start.
+// -- Work of each tick, and reports
+
+/// Ends the two waits that keep a node from campaigning after its start (takeover_rules.hpp):
+/// - `connected_at` is set while the node listens for an active node, for a limited time.
+/// - `has_met_group` is false while the node may not fence, because it has not heard its peers.
 void role_base::follow_startup() {
   auto& own = view();
   if (own.has_met_group && !own.connected_at) return;
@@ -504,7 +563,9 @@ void role_base::follow_startup() {
   if (had_to_wait) own.listening_since = now();
 }
 
-/// Without the Handover, the next candidate would have to fence every silent peer.
+/// Sends the last Handover again until the successor campaigns, because the datagram may be lost.
+///
+/// A successor that takes over by a timeout instead would have to fence every silent peer.
 void role_base::repeat_handover() {
   auto& sent = view().unconfirmed_handover;
   if (!sent || now() - sent->sent_at < timing().heartbeat / 2) return;

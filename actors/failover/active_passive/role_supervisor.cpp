@@ -1,3 +1,15 @@
+// The life of the role supervisor, in order:
+// 1. make_behavior() starts to load the lease file, which holds the node's last grant, its epoch
+//    and its maintenance mode. No role runs yet, and `granter_` is empty.
+// 2. start_with() creates the lease granter and starts the first role. on_lease_file_unreadable()
+//    decides what happens if the file cannot be read.
+// 3. While roles come and go (spawn_role(), on_role_exited()), the supervisor passes changed
+//    conditions to the role (update_conditions()), answers lease requests, and reports the status.
+//
+// The *conditions* are the local facts that can keep a node from being active (node_conditions).
+// The *granters* are the nodes that vote on the lease, and the *assignment* is their list in the
+// cluster view. A *promise* is a granter's last grant, stored on disk. A granter *counts* once it
+// has *merged*, that is, learned the promises of the other granters (promise_merge.hpp).
 #include "actors/failover/active_passive/role_supervisor.hpp"
 
 #include "actors/failover/active_passive/active.hpp"
@@ -125,7 +137,8 @@ void role_supervisor::on_maintenance_changed(const maintenance_changed& update) 
 }
 
 void role_supervisor::on_takeover_command(const takeover_command& command) {
-  // A queued permission to skip the fence would take effect after the operator has left.
+  // Until the lease file is loaded, no role runs, and the command would be queued. It could then
+  // allow a takeover without a fence much later, when the operator's word may no longer hold.
   if (granter_)
     forward(local_message{command});
   else
@@ -207,6 +220,7 @@ void role_supervisor::follow_view() {
   sync_granter(sync_generation_);
 }
 
+/// Runs granter_sync once per heartbeat until it has no work left, or the assignment has changed.
 void role_supervisor::sync_granter(std::uint64_t generation) {
   if (generation != sync_generation_) return;
   const bool has_work_left = sync_->tick();
@@ -230,6 +244,7 @@ void role_supervisor::follow_granter() {
     update_conditions([&](node_conditions& c) { c.can_grant = can_grant; });
 }
 
+/// Rewrites the lease file periodically, to notice a bad disk before a takeover needs it.
 void role_supervisor::probe_disk() {
   granter_->persist();
   after(group_->timing.disk_probe_interval, [this] { probe_disk(); });
@@ -266,6 +281,12 @@ void role_supervisor::on_lease_file_loaded(const result<lease_record>& record) {
     on_lease_file_unreadable(record.error());
 }
 
+/// Decides how to go on without the lease file. The first case that applies wins:
+/// 1. The group uses no lease, and the file is corrupted or the group reports obstacles: start
+///    anyway.
+/// 2. The disk has failed, but the file is not corrupted: exit, and be restarted.
+/// 3. Other granters know the last grant: start, and ask them.
+/// 4. Otherwise only the operator can help.
 void role_supervisor::on_lease_file_unreadable(const failure& error) {
   // Without a lease, the file holds no promise, and the group needs an active node.
   const bool is_corrupted = error.code == errc::corrupted;
@@ -290,8 +311,8 @@ void role_supervisor::on_lease_file_unreadable(const failure& error) {
     return;
   }
 
-  // Only the operator can help. A node with services waits for that, because a failure would
-  // escalate and end the services.
+  // Report the corruption. If the process also runs services, keep reading the file until it is
+  // repaired, because repeated failures of this actor would end the whole node.
   report_.set_corruption(error.text);
   if (group_->is_standalone)
     fail(error.text);
@@ -302,6 +323,7 @@ void role_supervisor::on_lease_file_unreadable(const failure& error) {
 /// Starts the granter with the stored `record`, and then the first role.
 void role_supervisor::start_with(const lease_record& record) {
   granter_.emplace(*this, group_, record, [this] { follow_granter(); });
+  // For a short time, the node reports that the group cannot count on it (update_vote()).
   behind_until_ = now() + (group_->safety == safety::lease ? group_->timing.lease
                                                            : group_->timing.heartbeat_timeout());
   follow_view();
@@ -321,7 +343,8 @@ void role_supervisor::start_with(const lease_record& record) {
   if (group_->timing.startup_listen > duration{0}) view->connected_at = now();
   view->has_met_group = !group_->fence;
 
-  // An exclusion is normal at a start, and so is not given as the reason.
+  // Choose the first role. Every node is excluded until it has the cluster view, so an exclusion is
+  // not worth giving as the reason.
   const auto cause = conditions_.ineligibility();
   start_role({cause ? role::ineligible : role::passive,
               cause && conditions_.exclusion.empty() ? cause.reason : "the node started",
@@ -475,7 +498,8 @@ vote_state role_supervisor::update_vote(node_id active) {
 }
 
 void role_supervisor::send_status(const understudy::sender& from) {
-  // A node that is not a granter hears only the active node, and so misses that node's step down.
+  // Forget an active node that has fallen silent. A node that is not a granter needs this timeout,
+  // because a peer sends it heartbeats only while active, and so never reports its next role.
   const bool may_miss_step_down = !granter_ || !granter_->granters().involves(node().id);
   if ((may_miss_step_down || group_->reports_obstacles) && now() > active_silent_at_)
     active_node_ = {};

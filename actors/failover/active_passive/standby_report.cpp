@@ -115,7 +115,8 @@ void standby_report::compare_timing(node_id peer, const peer_timing& advertised)
   };
   if (!current.empty()) log_event(describe(peer, current).reason);
   std::vector<finding> notices;
-  // Both nodes of a pair see the difference, and the verdict should name it once.
+  // Both nodes of a pair see the difference. Only the one with the lower name publishes a notice,
+  // so that the cluster's status lists the difference once.
   for (const auto& [id, key] : differing_keys_)
     if (!key.empty() && node_->name < node_->name_of(id)) notices.push_back(describe(id, key));
   node_->notices->replace(timing_notice_source(*group_), std::move(notices));

@@ -1,3 +1,11 @@
+// Terms, besides those of the header:
+// - `view_` is this node's record of the group, and `cluster_` is the cluster view.
+// - The *granters* are the nodes that vote on the lease. The *rivals* are those of them that could
+//   be active.
+// - An *overrule* is an operator's `guard takeover`, which lifts the waits after a start.
+// - A *selector* is a component outside the group that chooses the active node. Without one, the
+//   group elects by priority.
+// - An empty `obstacle` means that nothing is in the way.
 #include "actors/failover/active_passive/takeover_rules.hpp"
 
 #include "actors/failover/active_passive/leases/lease_rules.hpp"
@@ -15,6 +23,7 @@ takeover_rules::takeover_rules(const group& settings, const group_tracker& view,
       self_(self),
       now_(now) {}
 
+/// Returns the record of `peer`, or a default record if the peer was never heard.
 const tracked_peer& takeover_rules::state_of(node_id peer) const {
   static const auto& never_heard = *new tracked_peer{};
   const auto found = view_.peers.find(peer);
@@ -40,8 +49,8 @@ bool takeover_rules::is_vouched_down(node_id peer) const {
 bool takeover_rules::may_rely_on_shutdown(const tracked_peer& leaving) const {
   if (!group_.fence) return true;
 
-  // The active node tells restarted peers who is stopped. It does not list itself, nor a node that
-  // it has heard.
+  // The active node tells restarted peers which nodes are stopped. That list cannot name this node
+  // if this node is the active one, or if the active node has heard this node.
   const auto& active = state_of(view_.previous.node);
   if (view_.previous.node == self_ || active.knows_this_node) return true;
 
@@ -84,7 +93,8 @@ obstacle takeover_rules::startup_obstacle() const {
   // An operator's command lifts both waits.
   if (now_ < view_.last_overrule.ends_at) return {};
 
-  // A node that may fence, or need not, only has to finish listening.
+  // There are two waits: for the end of the listening time, and for the right to fence. A node that
+  // has that right, or needs none because the group has no fence, only has to finish listening.
   const bool may_fence = !group_.fence || view_.has_met_group || group_.safety == safety::lease ||
                          is_in_majority_without_active();
   const obstacle listening{obstacle_kind::listening,
@@ -182,8 +192,9 @@ bool takeover_rules::is_reluctant() const {
   if (has_failed_before || view_.hook_obstacle) return true;
   if (lease_obstacle({})) return true;
 
-  // A handover to this node would cost a fence, if a rival cannot give its consent.
-  // The active node accounts for itself in a handover. After its failure, any successor must fence.
+  // A handover to this node would need a fence if a rival cannot consent, because one of the two
+  // does not hear the other. The active node is left out, because it consents by handing over.
+  // Without an active node there is no handover, and every successor must fence alike.
   const auto active = view_.current_active(now_, group_.timing.heartbeat_timeout());
   if (active.is_none()) return false;
   return std::ranges::any_of(unaccounted_rivals(/*is_handover=*/true), [&](node_id each) {
@@ -211,16 +222,17 @@ duration takeover_rules::fence_delay(node_id victim, unsigned priority) const {
   if (peer.role == message::FailoverRole::ACTIVE || !peer.last_contact) return {};
 
   const auto fence_time = group_.timing.hook_timeout;
-  // The victim may take this node for active, and then fences at once. Otherwise it waits at most
-  // for one fence.
+  // If this node was active last, the victim may still take it for active, and then fences it at
+  // once. Otherwise the victim waits for at most one fence time. Two fence times cover both cases.
   if (view_.previous.node == self_) return fence_time * 2;
 
   // Of two standbys, the lower-ranked one waits for the fence of the other.
   const auto by_rank =
       fence_time * static_cast<int>(rank({priority, self_}, {{peer.priority, victim}}));
 
-  // A node that has lost the active node and the victim together is probably the one that is cut
-  // off. The victim needs time to fence the active node, to wait by rank, and to fence this node.
+  // If the active node and the victim fell silent within about one heartbeat of each other, this
+  // node is probably the one that is cut off, so the victim should win. The victim needs three
+  // fence times: to fence the active node, to wait by rank, and to fence this node.
   const auto& active = state_of(view_.previous.node);
   const bool is_cut_off =
       active.role == message::FailoverRole::ACTIVE &&

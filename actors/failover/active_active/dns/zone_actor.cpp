@@ -1,3 +1,11 @@
+// The life of the zone actor, in order:
+// 1. make_behavior() starts the health checker and the periodic tick().
+// 2. Check results arrive from this node (on_check_changed()) and from the peers
+//    (on_health_report()). Each node's result for a backend is one vote.
+// 3. update_zone() counts the votes. If the set of healthy backends has changed, it takes a new SOA
+//    serial, the zone's version number, and calls publish_answers().
+//
+// A *backend* is a server that the zone's names resolve to. The health checker calls it a target.
 #include "actors/failover/active_active/dns/zone_actor.hpp"
 
 #include "runtime/node/cluster/node_contact.hpp"
@@ -126,7 +134,7 @@ void zone_actor::tick() {
 
 void zone_actor::on_check_changed(const check_changed& change) {
   const auto index = index_of(change.target);
-  if (index == setup_.targets.size()) return;
+  if (index == setup_.targets.size()) return;  // The backend is unknown.
   health_.set_local(index, change.state);
   down_reasons_[index] = change.reason;
 
@@ -143,7 +151,7 @@ void zone_actor::on_health_report(message::HealthReport::Reader report,
   check_states states(setup_.targets.size(), check_state::unknown);
   for (auto target : report.getTargets()) {
     const auto index = index_of(target.getName().cStr());
-    if (index == states.size()) continue;
+    if (index == states.size()) continue;  // This node does not know the backend.
     if (target.getState() == message::HealthReport::State::UP) states[index] = check_state::up;
     if (target.getState() == message::HealthReport::State::DOWN) states[index] = check_state::down;
   }
@@ -175,7 +183,7 @@ void zone_actor::broadcast_report() {
             targets[i].setState(static_cast<message::HealthReport::State>(health_.local()[i]));
           }
         },
-        32 + 8 * setup_.targets.size());
+        /*words=*/32 + 8 * setup_.targets.size());
   }
 }
 
@@ -272,13 +280,12 @@ void zone_actor::log_backend_change(std::size_t backend, const health_votes& vot
 void zone_actor::update_backend_table(const std::vector<health_votes>& votes) const {
   std::vector<backend_info> backends;
   for (std::size_t i = 0; i < votes.size(); ++i)
-    backends.push_back({setup_.targets[i].name,
-                        votes[i].is_healthy(),
-                        health_.local()[i],
-                        votes[i],
-                        down_reasons_[i],
-                        {},
-                        setup_.zone.all_down == all_down_policy::answer_all});
+    backends.push_back({.name = setup_.targets[i].name,
+                        .healthy = votes[i].is_healthy(),
+                        .local_state = health_.local()[i],
+                        .votes = votes[i],
+                        .reason = down_reasons_[i],
+                        .fails_open = setup_.zone.all_down == all_down_policy::answer_all});
   for (const auto& [served, positions] : names_)
     for (const auto i : positions) backends[i].serves.push_back(served);
   setup_.table->put(std::move(backends));

@@ -15,7 +15,8 @@ void fitness_judge::set_obstacle(std::string obstacle, time_point now) {
 
 void fitness_judge::record_failure(std::string error, time_point now) {
   constexpr int growth_max = 64;
-  // A leader that has no better successor retries by itself, which costs no transfer.
+  // Double the hold-down time only if the previous one has ended. A failure within that time comes
+  // from a leader that retries for lack of a better successor, and has moved no leadership.
   if (now >= unfit_until_) hold_ = backoff{first_hold_, growth_max * first_hold_}.next(hold_);
   unfit_until_ = now + hold_;
   error_ = std::move(error);

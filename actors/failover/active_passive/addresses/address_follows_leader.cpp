@@ -1,3 +1,11 @@
+// Two actors run on each node: the role supervisor of the address group, and the leader_watcher of
+// this file, which connects that group to the service. After every event, leader_watcher::update():
+// 1. publishes this node's *fitness*, that is, whether it could hold the addresses. From best to
+//    worst, a node is fit, recovering, doubtful or unfit (address_fitness.hpp);
+// 2. chooses the *holder*, the node that should have the addresses, and tells the role supervisor
+//    whether this node is selected;
+// 3. tells the operator if this node is unfit, or if no *standby* (another possible holder) could
+//    take over.
 #include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
 
 #include "actors/failover/active_passive/addresses/address_fitness.hpp"
@@ -102,7 +110,8 @@ class leader_watcher final : public node_actor {
 
   /// Returns what keeps this node from holding the addresses, or an empty string.
   std::string find_obstacle() const {
-    // All nodes of a new cluster are excluded until the first view, which must not move the leader.
+    // An exclusion is no obstacle. All nodes of a new cluster are excluded until the first cluster
+    // view arrives, and reporting them as unfit would move the leadership needlessly.
     const bool is_kept_out = role_.new_role == role::ineligible &&
                              role_.cause != active_passive::obstacle_kind::excluded;
     return is_kept_out ? role_.reason : "";
@@ -130,8 +139,11 @@ class leader_watcher final : public node_actor {
     return node().observed->address_reports.of(id, service_);
   }
 
-  /// A Raft leader that is unfit transfers its leadership. With several writers, any replica can
-  /// serve the clients, so a fitter replica takes only the addresses from the first one.
+  /// Returns the node that should hold the addresses, or a null id if no leader is known.
+  ///
+  /// With a single leader, that is always the leader, which transfers its leadership if it is
+  /// unfit. With several writers, any replica can serve the clients, so the fittest running one is
+  /// chosen.
   node_id choose_holder(const std::vector<node_id>& holders) const {
     auto chosen = leader_.leader;
     if (chosen.is_none() || has_single_leader()) return chosen;
@@ -161,6 +173,7 @@ class leader_watcher final : public node_actor {
     const auto& name = node().name_of(id);
     if (!node().observed->links.is_running(id)) return name + " is unreachable";
     const auto [fitness, reason] = report_of(id);
+    // A node that is fit or recovering has no problem.
     if (fitness < address_fitness::doubtful) return std::nullopt;
     return fitness == address_fitness::unfit
                ? fmt::format("{} cannot hold it: {}", name, reason)
@@ -231,13 +244,13 @@ class leader_watcher final : public node_actor {
   }
 
   std::string service_;
-  std::string group_;
+  std::string group_;  ///< The name of the address group.
   bool uses_lease_;
-  duration interval_;
+  duration interval_;  ///< The time between two ticks.
   active_passive::fitness_judge judge_;
   partition_leader leader_;
-  role_changed role_;
-  selection selection_;
+  role_changed role_;    ///< This node's latest role in the address group.
+  selection selection_;  ///< As last sent to the role supervisor.
 };
 
 }  // namespace

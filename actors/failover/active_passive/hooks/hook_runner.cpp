@@ -1,3 +1,11 @@
+// The hook runner has four activities, which run side by side:
+// - Health checks: on_check_changed() collects the results, and report_health() tells the group.
+// - The hooks of the roles: each event updates `schedule_` and calls proceed(), which starts the
+//   hook that is due. on_hook_ended() records the outcome, and calls proceed() again.
+// - Fences: fence() runs the hook `fence` for a candidate, outside the schedule.
+// - Missing programs: watch_program() checks that each hook's program exists.
+//
+// publish() reports the resulting state.
 #include "actors/failover/active_passive/hooks/hook_runner.hpp"
 
 #include "actors/client/service_client.hpp"
@@ -100,7 +108,8 @@ class hook_runner final : public node_actor {
     if (!outcome) record_failure(kind, outcome.error().text);
     schedule_.on_ended(outcome, now());
 
-    // Only a success of the hook `active` clears the error with which it kept failing.
+    // Keep the error of a hook `active` that fails again and again, so that the operator still sees
+    // it after the node has given way. Only a success of that hook clears the error.
     if (kind == hook_kind::active) {
       if (outcome)
         lasting_error_.reset();
@@ -313,7 +322,8 @@ std::vector<child_spec> guarded_group_children(
                             *runner = system.spawn<hook_runner>(node, settings, guard);
                             return *runner;
                           },
-                      // The running hook, and then the hook of the last role.
+                      // A shutdown waits for two hooks: the running one, and then that of the last
+                      // role.
                       .drain_timeout = guard.hook_timeout * 2 + std::chrono::seconds{1}});
   if (!guard.checks.empty())
     children.push_back(

@@ -1,3 +1,12 @@
+// The owner calls tick() once per heartbeat, which takes the next of these steps:
+// 1. A node that is about to join stores a random *disk id* in its lease file. The assignment then
+//    names that id, so the node can tell later whether it still has the same file.
+// 2. start_merge() chooses the granters to ask, and send_queries() asks them.
+// 3. handle_reply() collects their promises, and finish_merge_if_possible() stores the result.
+// 4. report() tells the controller what the node is waiting for, or that it is done.
+//
+// A granter *counts* once it has merged and may grant leases. It *covers* a promise if it will
+// elect no other node in that epoch, and no node in an older one (lease_granter.hpp).
 #include "actors/failover/active_passive/leases/granter_sync.hpp"
 
 #include "runtime/node/controller_client.hpp"
@@ -18,10 +27,9 @@ bool granter_sync::is_joining() const {
   return std::ranges::count(granters().joining, host_.node().id) > 0;
 }
 
-/// Returns true if the lease file proves that the joining node has granted no lease since the move
-/// added the node, so that it only needs to ask the previous granters. The proof is a file that is
-/// older than the switch to the new granters: the file is from an earlier time as a granter, or has
-/// the id that the assignment names.
+/// Returns true if this node is joining and has not lost its lease file since it became a granter.
+/// It then has forgotten no grant of its own, and only needs to ask the previous granters. The file
+/// proves that if it is from an earlier time as a granter, or has the id that the assignment names.
 ///
 /// Suppose that d replaces a among a, b and c, grants a lease together with b, and loses its disk.
 /// Replies from a and c would not reveal that lease, so d must also ask the current granters.
@@ -40,8 +48,9 @@ bool granter_sync::tick() {
   // A joining node first needs an id for its lease file, by which the assignment will name it.
   if (!is_granter) granter_.create_disk_id();
 
-  // Merge if the granter does not count yet, or if another granter is being removed. A write in
-  // progress may end the need for a merge, so none starts during a write.
+  // Merge if the granter does not count yet, or if another granter is being removed. Start no merge
+  // during a write of the lease file: that write may store the result of the last merge, after
+  // which the granter counts.
   const bool awaits_removal = is_removal && !merged_ && group_->safety == safety::lease;
   const bool must_merge = is_granter && (!granter_.counts() || awaits_removal);
   if (!must_merge) merge_.reset();
@@ -101,6 +110,8 @@ void granter_sync::handle_reply(message::PromiseReply::Reader reply,
 }
 
 void granter_sync::finish_merge_if_possible() {
+  // A merge can have two results. `agreed` exists as soon as enough granters report the same
+  // promise. `highest` exists only after all earlier leases have expired.
   const auto agreed = merge_->agreed_promise(host_.now());
   const auto highest = merge_->highest_promise(granter_.durable_record().grant, host_.now());
   if (granter_.counts()) {

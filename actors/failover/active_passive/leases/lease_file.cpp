@@ -45,6 +45,7 @@ std::optional<lease_record> read_slot(const slot& bytes, const file& handle) {
         if (record || f.type() != capnp::typeId<message::LeaseRecord>()) return;
         opened_frame opened{f};
         auto encoded = opened.body<message::LeaseRecord>();
+        // Only the epoch and the maintenance flag are valid in every file.
         record = lease_record{
             encoded.getSequence(), {{encoded.getEpoch()}, {}}, encoded.getMaintenance()};
 
@@ -62,9 +63,11 @@ bool is_blank(const slot& bytes) {
   return std::ranges::all_of(bytes, [](std::byte each) { return each == std::byte{}; });
 }
 
-/// Makes the first record durable before the second is written. The first record may have been
-/// loaded from the page cache after its sync had failed. If the second were then torn by a power
-/// loss, the file would have no readable record, and so would count as corrupted.
+/// Writes and syncs the first record again, before the second record is written.
+///
+/// Suppose that the sync of the first record has failed, and that a restarted process has loaded
+/// the record from the page cache. If a power loss then tore the second record, the file would have
+/// no readable record, and so would count as corrupted.
 status rewrite_first_record(file& handle) {
   slot bytes{};
   if (auto read = handle.read_at(slot_bytes, bytes); !read) return read.error();

@@ -1,3 +1,12 @@
+// The path of a lease request:
+// 1. handle_request() rejects what can be rejected at once.
+// 2. evaluate() asks the ledger (lease_rules.hpp). A renewal for the same holder is granted here.
+// 3. A new holder or epoch is a new *promise*, which must be on disk before the reply. persist(),
+//    write() and attempt_write() store it, off the event loop.
+// 4. on_persisted() evaluates the waiting request again, and this time replies.
+//
+// A *merge* learns the promises of the other granters (granter_sync.hpp), and adopt() stores its
+// result by the same write path. A *nonce* identifies one start of the requesting process.
 #include "actors/failover/active_passive/leases/lease_granter.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -20,13 +29,15 @@ lease_granter::lease_granter(node_actor& host, group_ptr group, const lease_reco
       on_change_(std::move(on_change)) {}
 
 bool lease_granter::follow(const cluster_view& view) {
-  // Only granters that can change need merges, which takes a lease and a row in the cluster view.
+  // A merge is needed only if the group uses a lease, and its granters can change. They can change
+  // only if the cluster view has an assignment for the group.
   const bool needed_merge = needs_merge_;
   needs_merge_ = group_->safety == safety::lease && view.generation() > 0 &&
                  view.find_assignment(group_->name, 0) != nullptr;
 
   auto next = rules::granters_of(view, group_->name);
-  // The first row of a new group may equal the default that the granter has assumed until now.
+  // The first assignment of a new group may equal the default that the granter has assumed so far.
+  // That still counts as a change, because the granter must now merge.
   if (next == granters_ && needs_merge_ == needed_merge) return false;
   granters_ = std::move(next);
   return true;
@@ -37,7 +48,8 @@ bool lease_granter::counts() const {
   const bool is_granter =
       granters_.has_replica(self) || std::ranges::count(granters_.previous, self) > 0;
 
-  // A merge stores the version that has added the node, so an older merge does not count.
+  // `durable_.since` is the assignment version for which the node has merged. If the node was
+  // removed and added again later, the versions differ, and it must merge again.
   const bool has_merged = !needs_merge_ || durable_.since == granters_.since(self);
   return is_granter && has_merged;
 }
@@ -77,7 +89,8 @@ void lease_granter::evaluate(const grant_request& pending) {
     return;
   }
 
-  // An adopted promise belongs to the first process of its holder that asks.
+  // A promise that came from a merge names a node, but no process. Bind it to the first process of
+  // that node that asks.
   if (!promised_nonce_ && pending.grant.holder == ledger_.durable_grant().holder)
     promised_nonce_ = pending.nonce;
 
@@ -171,6 +184,8 @@ void lease_granter::persist() {
   write(next);
 }
 
+/// Starts to write `next` to the lease file. `adoption` is set if `next` holds the result of a
+/// merge.
 void lease_granter::write(lease_record next, std::optional<earlier_leases> adoption) {
   ensure(!writing_);
   writing_ = true;
@@ -233,6 +248,8 @@ void lease_granter::on_persisted(const lease_record& record,
   set_disk_error({});
 }
 
+/// Sends the LeaseReply. `lease` is nonzero only if the request has asked for too long a lease, and
+/// is then this granter's own duration.
 void lease_granter::send_reply(const grant_request& pending, bool granted, duration lease) {
   (void)host_.send_frame<message::LeaseReply>(
       pending.from, pending.grant.epoch, [&](message::LeaseReply::Builder reply) {

@@ -52,6 +52,8 @@ void lease_ledger::on_persisted(const lease_grant& durable) {
 }
 
 void lease_ledger::release(const lease_grant& grant) {
+  // Normally this ends the grant at once, because `newer_grant_expires_at_` is in the past. If a
+  // late renewal has replaced a grant in a newer epoch, that grant runs to its end.
   if (grant == current_) expires_at_ = newer_grant_expires_at_;
 }
 

@@ -1,3 +1,18 @@
+// The monitor judges each other node by its heartbeats:
+//
+// | from | to | when |
+// |---|---|---|
+// | unknown, suspected | alive | a heartbeat arrives (record_sign_of_life()) |
+// | alive | suspected | the node is silent for too long (check_liveness()) |
+// | alive | suspected | the node sends Leave, or its port refuses connections |
+//
+// set_state() reports each such change to all *watchers*, the actors that have sent watch_nodes. An
+// *early* watcher also hears of weaker evidence, such as a closed connection, which changes no
+// state.
+//
+// An *incarnation* is a number that identifies one start of a node's process. *Phi* is the
+// suspicion level of phi_accrual.hpp. The *reports* are the facts that a heartbeat carries besides
+// the sign of life, such as the sender's free disk space.
 #include "actors/heartbeat/heartbeat_monitor.hpp"
 
 #include "actors/heartbeat/clock_skew_monitor.hpp"
@@ -24,7 +39,8 @@ using std::chrono::milliseconds;
 constexpr double early_phi = 3;
 constexpr milliseconds early_silence_min{100};
 
-/// The local pauses that can excuse one silence of a peer. The loop reads its links in between.
+/// The most pauses of the local process that can excuse one silence of a peer. Between two pauses,
+/// the event loop reads its links, so a live peer would have been heard.
 constexpr int excusing_pauses_max = 16;
 
 constexpr auto alive_metric = "understudy_node_alive";
@@ -193,9 +209,11 @@ void heartbeat_monitor::handle_leave(message::Leave::Reader leave, const underst
     confirm_exit(*target, status_cause::shutdown, "has shut down");
 }
 
-/// Handles a closed or refused connection. The kernel closes the connections of a dead process
-/// first, but with a busy disk the port may take another second to refuse connections. A closed
-/// connection therefore already notifies the early watchers.
+/// Handles a closed or refused connection.
+///
+/// A refusal proves that the peer's process is gone. A closed connection does not, but comes
+/// sooner: with a busy disk, the port of a dead process may take another second to refuse
+/// connections. A closed connection therefore notifies only the early watchers.
 void heartbeat_monitor::on_link_down(const link_down& down) {
   auto* target = find(down.node);
   if (target == nullptr) return;
@@ -222,7 +240,8 @@ void heartbeat_monitor::add_watcher(const watch_nodes& watch) {
   const auto& watcher = watch.watcher;
   if (!watcher) return;
 
-  // An actor gets each message once, but may register any number of callbacks.
+  // Register a watcher without a callback only once, so that it gets no message twice. An actor may
+  // register any number of callbacks.
   const auto is_same = [&](const watch_nodes& other) {
     return other.watcher == watcher && !other.on_change && !watch.on_change;
   };
@@ -298,7 +317,8 @@ void heartbeat_monitor::record_sign_of_life(monitored_node& target, std::uint64_
   target.local_pauses = 0;
   if (table_) table_->record_contact(target.identity.id, time);
 
-  // Tell the watchers what has changed. An early warning is taken back only where it was given.
+  // Report a change of the state to all watchers. If only the early watchers were warned, tell only
+  // them that the node is back.
   const bool suspected_early = std::exchange(target.suspected_early, false);
   if (restarted)
     set_state(target, node_state::alive, status_cause::restart, "was restarted");
@@ -312,7 +332,7 @@ void heartbeat_monitor::record_sign_of_life(monitored_node& target, std::uint64_
 
 void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) {
   if (target.state != node_state::alive) return;
-  if (target.detector.silence(time) < node().timing.heartbeat) return;  // None is due yet.
+  if (target.detector.silence(time) < node().timing.heartbeat) return;  // None is missing yet.
 
   // A node that runs a long task cannot send normal heartbeats, so count from the last busy
   // heartbeat.
@@ -395,8 +415,9 @@ void heartbeat_monitor::set_state(monitored_node& target, node_state state, stat
   for (const auto& each : watchers_) notify_watcher(each, status_of(target, cause));
 }
 
-/// Reports that a node which was only silent has exited, so that no call waits for it any longer.
-/// The state stays the same, so the watchers without `on_change` have nothing to learn.
+/// Reports that a node has exited which was so far only suspected for its silence, so that callers
+/// stop waiting for its replies. The state remains `suspected`, so only the watchers with a
+/// callback are told.
 void heartbeat_monitor::confirm_exit(const monitored_node& target, status_cause cause,
                                      const char* reason) {
   if (target.state != node_state::suspected || target.cause != status_cause::silence) return;
@@ -474,7 +495,8 @@ void heartbeat_monitor::send_heartbeats() {
       builder.setViewVersion(view->version);
     builder.setDiskRoom(node().disk_space->usage().room());
 
-    // The links that do not work, in either direction.
+    // The links that do not work: the nodes that this node does not hear, and those that report
+    // that they do not hear this node.
     if (!unheard.empty()) {
       auto list = builder.initUnheard(static_cast<unsigned>(unheard.size()));
       for (unsigned i = 0; i < list.size(); ++i) list.set(i, unheard[i].value);
@@ -599,8 +621,8 @@ void heartbeat_monitor::poll_resources() {
 
 // -- Following the cluster view
 
-/// Reads the view instead of subscribing, because the monitor starts before the partition manager
-/// and outlives the restarts of the partition manager.
+/// Adds and forgets nodes as the current cluster view says. The monitor polls the view, and does
+/// not subscribe to it at the partition manager, which starts later and may restart.
 void heartbeat_monitor::follow_view() {
   const auto previous = std::exchange(view_, node().view());
   if (previous == view_) return;

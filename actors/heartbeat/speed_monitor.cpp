@@ -1,3 +1,12 @@
+// The monitor works in three steps:
+// 1. write() and on_heartbeat() exchange timestamps with each peer, from which the round trip
+//    follows.
+// 2. tick() measures this node's own load and its disk.
+// 3. Every few ticks, evaluate() compares all nodes (speed_rules.hpp), and publishes the result.
+//
+// The *times* of a node are its sync time, its jitter and its round trip. Each is a range: `high`
+// was measured, and `low` is what remains after subtracting the delay that load explains. A *block*
+// is a fixed number of consecutive heartbeats (link_meter::block_samples).
 #include "actors/heartbeat/speed_monitor.hpp"
 
 #include "runtime/node/findings/notices.hpp"
@@ -62,8 +71,12 @@ speed_monitor::speed_monitor(const node_context& node)
 
 // -- Heartbeats
 
-/// Includes the delay of the next tick, because heartbeats may be handled first after a pause. A
-/// frame waits for the event loop several times: to be read, handled and written.
+/// Returns the part of a round trip that this node's own load can explain: the backlog of its
+/// links, and the delay of its event loop.
+///
+/// The loop's delay counts four times, because a frame waits for the loop repeatedly: to be read,
+/// handled and written. The lateness of the pending tick counts too, because after a pause,
+/// heartbeats may be handled before that tick has measured the pause.
 duration speed_monitor::own_delay() const {
   return traffic_.backlog() +
          4 * std::max({loop_delays_[0], loop_delays_[1], node_.ports.clock->now() - tick_due_});
@@ -183,8 +196,8 @@ bool speed_monitor::evaluate() {
   return node_.observed->speeds.replace(std::move(speeds));
 }
 
-/// A saturated disk keeps writes from their responses, as a slow handler does. That is overload,
-/// which must not make a node unready.
+/// Reports to the node's failure tracking how long writes wait for a disk that is saturated by
+/// load. Requests that time out for that reason show overload, which must not make a node unready.
 void speed_monitor::report_busy_disks() {
   const auto now = node_.ports.clock->now();
   auto longest = disk_load_.update(own_.sync, now);
@@ -193,7 +206,7 @@ void speed_monitor::report_busy_disks() {
   node_.observed->failures.record_busy_loop(longest, now, node_.timing.request_timeout);
 }
 
-/// Each node reports its own disk and its worst links.
+/// Returns the findings about this node's own disk and its worst links. The peers report theirs.
 std::vector<finding> speed_monitor::notices() const {
   const auto& majority = judge_.majority();
   std::vector<finding> found;

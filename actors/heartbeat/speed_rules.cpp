@@ -1,3 +1,10 @@
+// The first half of this file is the rule that compares nodes, and the second half has the meters
+// that produce the times for it.
+//
+// Every time is a time_range. Its `high` end was measured, and its `low` end is the part that load
+// cannot explain. The rule compares a node's low end with the majority's high end, so that any
+// doubt favors the node. A node is *impaired* if its disk is slow or its links are lossy, and
+// *distant* if its round trips are long.
 #include "actors/heartbeat/speed_rules.hpp"
 
 #include "runtime/core/backoff.hpp"
@@ -18,7 +25,7 @@ constexpr std::chrono::milliseconds tcp_retransmission_min{200};
 constexpr std::size_t late_samples_min = link_meter::block_samples / 8;
 /// The longest hold-down time, as a multiple of the first.
 constexpr int hold_growth_max = 64;
-/// Tells a measured time from a missing one.
+/// The least value of a measured time, because 0 means that nothing has been measured.
 constexpr duration measured_time_min = std::chrono::microseconds{1};
 
 constexpr std::array all_node_times{&node_times::sync, &node_times::jitter,
@@ -28,8 +35,9 @@ time_range enclosing_range(time_range a, time_range b) {
   return {std::min(a.low, b.low), std::max(a.high, b.high)};
 }
 
-/// Returns the times by which a slow node must show its recovery. The factor is the hysteresis. An
-/// idle disk cannot show anything, and so gets the benefit of the doubt.
+/// Returns the times by which a slow node must show that it has recovered (hysteresis). They are
+/// doubled, and the links are judged by their high ends. The disk is judged by its low end, which
+/// drops to 0 when the disk is idle, because an idle disk has no way to show a recovery.
 node_times pessimistic_times(node_times times) {
   times.sync.low *= 2;
   times.jitter.low = 2 * times.jitter.high;
@@ -103,15 +111,16 @@ std::map<node_id, node_speed> speed_judge::judge(const std::map<node_id, node_ti
     speed.is_distant = update(holds_[node].distant, has_longer_links(times, majority_),
                               has_longer_links(worst, majority_), now);
 
-    // A slow leader needs a successor that is faster in the very time in which the leader is slow.
+    // Note whether this node would gain by handing its leadership to `node`. That is so if this
+    // node is slow in one of the three times, and `node` is much faster in that same time.
     for (const auto is_slower : {has_slower_disk, has_lossier_links, has_longer_links})
       speed.is_much_faster |= is_slower(own, majority_) && is_slower(own, times);
   }
   return speeds;
 }
 
-/// Returns true while the node counts as slow. Forgets the relapses after the longest hold-down
-/// time.
+/// Updates the hold-down `hold`, and returns true while the node counts as slow. `is_slow` starts a
+/// hold-down, and the weaker evidence `may_be_slow` only prolongs one.
 bool speed_judge::update(hold_down& hold, bool is_slow, bool may_be_slow, time_point now) const {
   const auto longest = hold_growth_max * first_hold_;
   const bool is_held = now < hold.until;
@@ -132,7 +141,8 @@ bool speed_judge::update(hold_down& hold, bool is_slow, bool may_be_slow, time_p
 void link_meter::add(duration round_trip, duration own_delay, std::uint64_t lost) {
   const time_range sample{std::max(round_trip - own_delay, duration{}),
                           std::max(round_trip, measured_time_min)};
-  // One gap of any length is an outage, and does not prove jitter.
+  // Count each lost heartbeat as a sample that TCP had to retransmit. Add too few of them to prove
+  // jitter by themselves, because a single gap of any length is an outage, and no lossy link.
   for (auto left = std::min<std::uint64_t>(lost, late_samples_min - 1); left > 0; --left)
     add_sample({std::max(round_trip + tcp_retransmission_min - own_delay, duration{}),
                 sample.high + tcp_retransmission_min});
@@ -152,7 +162,8 @@ void link_meter::add(duration round_trip, duration own_delay, std::uint64_t lost
   const auto usual = times().round_trip;
   if (usual.is_measured() && !is_much_slower(fastest, usual.high)) return;
   rise_ = fastest;
-  // A narrow link drains as soon as the requests avoid it, so the rise must outlast that moment.
+  // Keep the rise for two blocks. Requests now avoid the link, so a narrow link drains and looks
+  // fast again, and would otherwise attract the requests back at once.
   rise_samples_left_ = usual.is_measured() ? 2 * block_samples : 1;
 }
 
@@ -202,7 +213,8 @@ void traffic_meter::add(std::uint64_t sent_bytes, duration elapsed) {
   block_length_ += elapsed;
 }
 
-/// The times lag by up to a block, so they vouch only for the rate of the previous block.
+/// The measured times lag by up to a block. If they show no delay, they therefore prove only that
+/// the links have carried the rate of the previous block.
 void traffic_meter::end_block(const node_times& own, const node_times& majority) {
   // Traffic that has caused no delay proves that the links can carry its rate.
   const bool has_no_jitter = own.jitter.is_measured() && own.jitter.high <= much_slower_margin;
@@ -240,8 +252,9 @@ void sync_meter::add(const disk_activity& total, time_point now) {
     carried_load_ = std::max(carried_load_, load);
   }
 
-  // The low end is the sync time that the written bytes do not explain. A disk that has been fast
-  // under a similar load has become slow, whatever its bandwidth is.
+  // The low end is the sync time that the written bytes do not explain. Normally, assume `rate_max`
+  // for that. Assume the disk's lower proven rate only if the load is far above any that the disk
+  // has carried without a delay. Otherwise a slow sync is the fault of the disk.
   const bool may_be_saturated = proven_rate_ > 0 && load > 2 * carried_load_;
   const auto rate = may_be_saturated ? std::min(proven_rate_, rate_max) : rate_max;
   const auto own_delay =
@@ -256,17 +269,19 @@ time_range sync_meter::time() const {
   return enclosing_range(seconds_[0], enclosing_range(seconds_[1], seconds_[2]));
 }
 
-/// The high end is the longest of three samples, each of which takes a second or a sync.
+/// `sync.high` is the longest of a sync_meter's three samples. Taking a sample needs one second, or
+/// one sync if that is longer.
 duration disk_load_meter::update(time_range sync, time_point now) {
   if (sync.high != high_) {
     high_ = sync.high;
     changed_at_ = now;
   }
 
-  // A working disk replaces all three samples within this time.
+  // A working disk replaces all three samples within four times that long. If the value stays the
+  // same for longer, the disk may hang.
   const bool is_current =
       now - changed_at_ < 4 * std::max<duration>(high_, std::chrono::seconds{1});
-  // A low end above 0 may only mean that the sync times vary.
+  // Load explains the sync time only if the low end is 0.
   return is_current && sync.low == duration{} ? sync.high : duration{};
 }
 

@@ -1,3 +1,15 @@
+// An election runs through these functions:
+// 1. campaign_after_lease() waits until this replica's promise not to vote (lease.hpp) has expired.
+// 2. start_pre_vote() asks the voters whether they would elect this node.
+// 3. campaign() enters the next epoch, stores this node's own vote, and requests the real votes.
+// 4. become_leader() ends the role.
+// handle_vote_reply() counts the replies, and leads from step 2 to 3, and from 3 to 4. If they do
+// not suffice, schedule_retry() returns to step 1.
+//
+// A vote is *uncertain* if the voter may have lost entries that it had acknowledged
+// (voting_rules.hpp). Files are *rolled back* if they are older than what the replica has
+// acknowledged, as after the restore of a backup. The *assignment* is the cluster view's list of
+// the group's replicas.
 #include "actors/replication/leader_follower/candidate.hpp"
 
 #include "actors/replication/leader_follower/election/vote_messages.hpp"
@@ -152,7 +164,7 @@ void start_pre_vote(candidate_actor* self) {
 
   // Ask the voters. Also ask for their recovery states, to explain why an election cannot succeed.
   schedule_retry(self);
-  request_votes(self, true);
+  request_votes(self, /*pre_vote=*/true);
   s.quorum_loss.poll_voters(*self, s.attempt);
 }
 
@@ -187,11 +199,11 @@ void campaign(candidate_actor* self) {
     const bool in_time = are_votes_current(self);
     if (!in_time) current.tally = rules::vote_tally{self->configuration().voters()};
     if (current.tally.grant(self->node().id, is_vote_certain(self))) return become_leader(self);
-    if (!in_time) request_votes(self, false);
+    if (!in_time) request_votes(self, /*pre_vote=*/false);
   });
 
   // In a transfer, the voters write their votes in parallel with this node.
-  if (s.by_transfer && !s.own_vote_durable) request_votes(self, false);
+  if (s.by_transfer && !s.own_vote_durable) request_votes(self, /*pre_vote=*/false);
 }
 
 /// Ends the role as the winner of the election, and records if the election may have lost writes.
@@ -256,11 +268,12 @@ bool are_votes_current(candidate_actor* self) {
 std::vector<std::string> nodes_to_confirm_view(const node_context& node);
 
 /// Returns why this node must not campaign although its rolled-back log names it as the only voter,
-/// or an empty string.
+/// or an empty string if it may campaign.
 ///
-/// Suppose that the files of a are backed up, the group grows to a, b and c, or moves to b, and the
-/// files are restored. No other voter could refuse a, so a would start a second history. The
-/// assignment shows the change, but a's view may be as old as its log.
+/// Suppose that node a is the only voter, and its files are backed up. The group then grows to a, b
+/// and c, and later the files are restored. Node a would elect itself without asking anybody, and
+/// start a second history. The assignment would reveal the growth, but the cluster view of node a
+/// may be as old as its log, so other nodes must confirm that view first.
 std::string describe_wait_of_only_voter(candidate_actor* self) {
   const auto assigned = self->group().current_assignment();
   const bool is_only_voter = self->configuration().voter_count() <= 1;
@@ -288,6 +301,8 @@ std::string describe_wait_of_only_voter(candidate_actor* self) {
 /// no newer view. The result is empty once a majority of the metadata group has confirmed the view.
 std::vector<std::string> nodes_to_confirm_view(const node_context& node) {
   const auto view = node.view();
+  // A node has confirmed the view if it has reported some version, and no higher one than this
+  // node's.
   const auto silent = node.views->nodes_behind(1, node.id);
   const auto not_ahead = node.views->nodes_behind(view->version + 1, node.id);
   const auto voters = view->replicas_of(metadata_group_name, 0);

@@ -1,3 +1,16 @@
+// The follower's handlers, by topic: replication, elections, client requests, and recovery.
+//
+// An append request takes this path:
+// 1. follow() adopts the sender's epoch (Raft's term), and restarts the election timer.
+// 2. admit_entries() checks that the disk and the memory have room.
+// 3. append_or_reject() runs Raft's consistency check, and appends the entries.
+// 4. on_log_matched() advances the commit index.
+// 5. on_durable() acknowledges the entries once they are on disk.
+//
+// A *round* is the number of one of the leader's heartbeat broadcasts, which replies echo
+// (lease.hpp). A *witness* is a voter that stores no records. An idle group *quiesces*: its leader
+// stops sending heartbeats. A replica that has lost data does not count toward quorums until it has
+// caught up and the leader *admits* it (recovery_state.hpp).
 #include "actors/replication/leader_follower/follower.hpp"
 
 #include "actors/replication/leader_follower/election/election_timer.hpp"
@@ -114,9 +127,9 @@ void handle_snapshot_chunk(follower_actor* self, message::SnapshotChunk::Reader 
   if (!follow(self, from)) return;
   election_timer::unquiesce(self);
 
-  // Overload alone can push a follower beyond the retained log, and must not make its node unready.
-  // A snapshot matters only once the follower has been unable to take entries for as long as a
-  // request would wait for it.
+  // Decide whether the replica still counts as caught up, on which the node's readiness depends.
+  // Overload alone can push a follower beyond the leader's retained log, and must not make the node
+  // unready. So give up that status only if no append has matched for a whole request timeout.
   const auto matched_at = self->state.matched_at;
   const bool is_brief =
       matched_at && self->now() - *matched_at < self->node().timing.request_timeout;
@@ -143,8 +156,9 @@ void on_durable(follower_actor* self) {
 bool follow(follower_actor* self, const sender& leader) {
   if (self->store().salvaged) return false;
   if (leader.epoch < self->epoch()) {
-    // The epoch in the rejection makes the sender step down. The round is 0: if the same node leads
-    // the current epoch, an echo of the old round could confirm one that has not been sent yet.
+    // Reject the message with the current epoch, which makes the sender step down. Echo round 0
+    // instead of the sender's round. The same node may lead the current epoch too, and would take
+    // an old, high round for the confirmation of a round that it has not sent yet.
     log_appender::send_rejection(self, leader.node, self->log().last_index().next(), 0, false);
     return false;
   }
@@ -182,7 +196,8 @@ void record_leader_status(follower_actor* self, message::AppendRequest::Reader r
   if (store.snapshots)
     store.snapshots->set_turn(request.getSnapshotTurn() == self->node().id.value);
 
-  // The group commits without this replica, so it could not spare another voter.
+  // The disk is full, and the group commits entries that this replica lacks. It must no longer
+  // report that it is caught up, because the group could not afford to lose another voter.
   if (store.log->is_full() && log_index{request.getCommit()} > store.log->last_index())
     store.catch_up.restart();
 
@@ -265,8 +280,10 @@ void on_log_matched(follower_actor* self, const log_appender::append_request& re
     log_appender::send_ack(self, leader, log_appender::durable_match(self), request.round);
 }
 
-/// Compares the replica with the leader's commit index. That index is meaningful only once the
-/// leader has committed an entry of its own epoch.
+/// Updates whether the replica has caught up with `leader_commit`. It has once it has stored and
+/// applied the entries up to that index, its records are consistent, and it counts toward quorums.
+/// It must also have applied an entry of the current epoch, because until then, a new leader's
+/// commit index may be too low.
 void track_catch_up(follower_actor* self, log_index leader_commit) {
   auto& store = self->store();
   store.catch_up.update(leader_commit, self->now(), [&](log_index target) {
@@ -335,8 +352,8 @@ void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader reques
   // The pin keeps the balancer from moving the leadership away from an operator's choice.
   if (request.getPinned()) self->store().pinned_epoch = self->store().next_epoch();
   self->store().clock.sync_to_leader(request.getTimeMillis(), self->now());
-  self->transition_to(role::candidate, self->name_of(from.node) + " transferred leadership", {},
-                      true);
+  self->transition_to(role::candidate, self->name_of(from.node) + " transferred leadership",
+                      /*pending=*/{}, true);
 }
 
 /// Stores the vote for `request`, and sends it once it is durable (Raft thesis, 3.8).
@@ -453,16 +470,20 @@ void restore_salvaged_vote(follower_actor* self) {
 
 // -- Monitoring
 
-/// A replica that cannot campaign, such as a learner or a witness, keeps its leader until it hears
-/// of another. It has no leader nevertheless once that leader is silent.
+/// Reports the replica as leaderless if its leader is silent. A replica that cannot campaign, such
+/// as a witness, stays a follower and keeps naming its last leader, so the role alone would not
+/// show it.
 void add_leader_silence(follower_actor* self, replica_facts& facts) {
   const auto silence = self->now() - self->state.last_contact;
   if (self->leader().is_none() || election_timer::is_leader_alive(self, {})) return;
   facts.leaderless_for = silence;
 }
 
-/// Watches the committed entries that the records can take. The follower applies entries whenever
-/// it accepts an append, so they count only while the accepted heartbeat rounds advance.
+/// Reports a stall if committed entries could be applied, but `applied` stands still
+/// (progress_watch.hpp).
+///
+/// The follower applies entries only when it accepts an append. So a sample counts only if a new
+/// heartbeat round has been accepted since the last one.
 void watch_applying(follower_actor* self) {
   const auto sample = [self, round = std::uint64_t{0}]() mutable -> progress_mark {
     if (self->is_ending()) return std::nullopt;

@@ -1,3 +1,16 @@
+// The leader's message handlers and timers. The components in leader_state do most of the work.
+//
+// A client's write takes this path:
+// 1. handle_submit_batch() queues the client's requests. The scheduler later runs them in *slices*,
+//    so that one large batch does not block the event loop.
+// 2. execute_slice() runs the service's code, which adds its changes to the *open batch*, the next
+//    log entry.
+// 3. The commit pipeline appends that entry and sends it to the followers.
+// 4. handle_append_reply() and on_leader_log_durable() advance the commit index, and the pipeline
+//    sends the reply.
+//
+// A *transfer* hands the leadership to a follower (leadership_transfer.hpp). An idle group
+// *quiesces*, that is, stops its heartbeats until there is work again (quiescence.hpp).
 #include "actors/replication/leader_follower/leader.hpp"
 
 #include "actors/replication/leader_follower/election/vote_messages.hpp"
@@ -85,10 +98,13 @@ void abandon_batch(leader_actor* self, const request_slice& slice);
 
 /// Queues a batch of client requests for execution.
 void handle_submit_batch(leader_actor* self, const frame& encoded, const sender& from) {
-  // The client may have accepted a rejection by the leader of that epoch (attempt_history.hpp).
+  // A batch that names an epoch is meant only for the leader of that epoch. That leader may have
+  // rejected it, and the client may rely on the rejection, so no later leader may execute a delayed
+  // copy (attempt_history.hpp).
   if (!from.epoch.is_none() && from.epoch != self->epoch()) return;
 
-  // During a transfer, the redirect must not wait behind other batches.
+  // During a transfer, execute_slice() only redirects the batch. Do that at once, so that the
+  // client does not wait behind the queued batches.
   opened_frame opened{encoded};
   if (const auto batch = opened.body<message::SubmitBatch>(); redirects(self, batch)) {
     whole_batch slice{batch, from};
@@ -118,13 +134,13 @@ void handle_read_index(leader_actor* self, message::ReadIndex::Reader request, c
   const auto commit = self->store().commit;
   const auto index = std::max(commit, self->state.epoch_start_index);
   const auto reply_frame = make_frame<message::ReadIndexReply>(
-      {0, {self->node().id, self->group().replica}, from.actor, self->epoch(), true},
+      {0, {self->node().id, self->group().replica}, from.actor, self->epoch(), /*overtakes=*/true},
       [&](message::ReadIndexReply::Builder reply) {
         reply.setNonce(request.getNonce());
         reply.setTimeMillis(self->group_time_ms());
         reply.setIndex(index.value);
       },
-      8);
+      /*words=*/8);
   self->state.pipeline.enqueue_reply(
       {index, 0, from.reply_address(), {reply_frame}, acknowledgement::quorum});
 }
@@ -181,10 +197,11 @@ bool redirects(leader_actor* self, message::SubmitBatch::Reader batch) {
   return self->state.transfer.is_active() && batch.getReads() == message::ReadMode::LEADER;
 }
 
-/// Gives up a batch that has waited for its turn. The client resends the batch to the next leader.
+/// Gives up a queued batch, because the leadership is ending. The client resends it to the next
+/// leader.
 ///
-/// A redirect lets the client trust a rejection by that leader (attempt_history.hpp). But it says
-/// that no request of the attempt was executed, so the rest of a started batch gets no reply.
+/// A redirect tells the client that no request of the batch was executed (attempt_history.hpp).
+/// That would be false if earlier slices have run, so such a batch gets no reply at all.
 void abandon_batch(leader_actor* self, const request_slice& slice) {
   if (!slice.progress.is_continued)
     redirect_batch(*self, slice.batch(), slice.client(), {.epoch = self->epoch()});
@@ -229,7 +246,8 @@ void handle_transfer_request(leader_actor* self, message::TransferRequest::Reade
   // If this node is the target, it only has to keep the balancer from moving the leadership away.
   const node_id target{request.getNode()};
   const bool pins_self = target == self->node().id && self->state.balancer.pin_leader();
-  const status started = pins_self ? done{} : self->state.transfer.start_to(target, true);
+  const status started =
+      pins_self ? done{} : self->state.transfer.start_to(target, /*pinned=*/true);
   send_transfer_reply(self, started, from);
 }
 
@@ -371,11 +389,13 @@ void discount_local_pause(leader_actor* self, duration pause) {
   s.transfer.discount_local_pause(pause);
 }
 
-/// Steps down and returns false if no majority has responded lately (Raft thesis, 6.2).
+/// Steps down and returns false if no majority has responded lately (Raft thesis, 6.2). Extends
+/// `grace_end`, the time before which the leader does not step down.
 ///
-/// Suppose that slow handlers occupy all nodes, and that b and c finish before the leader a. They
-/// then neither report that they are busy, nor have a heartbeat to answer. If they were busy during
-/// a's `pause`, a therefore gives them until `grace_end` to respond.
+/// Suppose that slow requests occupy all nodes, and that the followers b and c finish before the
+/// leader a. They then send no busy heartbeats, and have no heartbeat of node a to answer. When a
+/// resumes after its `pause`, they look silent. If they were heard during that pause, node a
+/// therefore gives them some more time.
 bool check_quorum(leader_actor* self, duration pause, time_point& grace_end) {
   const auto timeout = quorum_timeout_of(self);
   if (replicator::has_quorum_contact(self, timeout + pause))
@@ -434,9 +454,12 @@ std::optional<periodic_task_result> run_periodic_task(leader_actor* self,
   return outcome;
 }
 
-/// Idempotency keys expire only when an entry is applied, so a group without writes needs an empty
-/// entry. That entry wakes a quiescent group, so the check is rare unless the keys take so much
-/// memory that they may be the reason why no write is admitted.
+/// Periodically appends an empty entry if idempotency keys have expired.
+///
+/// The replicas drop expired keys only when they apply an entry, so a group without writes would
+/// keep them forever. The entry wakes a quiescent group, so the check is normally rare. It runs
+/// every second if the keys take much memory, because they may then be the reason why no write is
+/// admitted.
 void schedule_key_expiry(leader_actor* self) {
   const std::chrono::seconds lifetime{self->group().limits.idempotency_seconds};
   const bool holds_many = self->store().sessions.keys().bytes() > replica_share_bytes;

@@ -1,3 +1,20 @@
+// Two classes do the work. store_loader reads the snapshot and the log into a store.
+// startup_recovery runs the loader, and decides how far the replica may trust what it has found:
+//
+// | found on disk | function | the replica |
+// |---|---|---|
+// | an empty directory | initialize() | is `fresh`, and may create its group |
+// | intact files | resume() | continues as before |
+// | a copy, or a lost end of the log | resume() | is marked as *rolled back* |
+// | a reboot after unsynced writes | resume() | is `recovering` |
+// | no recovery state beside a log | initialize() | is `recovering` |
+// | damaged files | rebuild() | sets them aside, and is `recovering` |
+// | a log that has *diverged* | set_last_copy_aside() | the same, but keeps its vote |
+//
+// The *recovery state* is the file that stores this verdict (recovery_state.hpp). A replica that is
+// recovering or rolled back may lack entries that it has acknowledged. A log has diverged if the
+// leader lacks entries that this replica has committed. The *loss journal* records the writes that
+// were discarded from the log.
 #include "actors/replication/leader_follower/open_store.hpp"
 
 #include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
@@ -46,8 +63,8 @@ class store_loader {
     if (!losses) return losses.error();
     store_->losses = std::move(*losses);
 
-    // Load the newest snapshot that the log continues. If there is none, the damage of the log is
-    // the better explanation.
+    // Load the newest snapshot that the log continues. If there is none and the log is damaged,
+    // report the log's damage, which is the likely cause.
     snapshot_loader loader{
         ports_, *files, *store_->log, engine_, {ports_.disk, record_directory(directory_)}};
     auto snapshot = loader.run();
@@ -191,7 +208,8 @@ class startup_recovery {
   }
 
   result<std::unique_ptr<replica_store>> run() {
-    // The log may be scanned and quarantined without being opened.
+    // Finish what a crash has interrupted. Opening the log would flush the redo log too, but the
+    // code below may scan the log or set it aside without opening it.
     if (auto flushed = flush_redo_log(*ports_.disk, limits_.log.redo.get(), directory_); !flushed)
       return flushed.error();
     if (auto finished = finish_quarantine(*ports_.disk, parent_of(directory_)); !finished)
@@ -217,7 +235,8 @@ class startup_recovery {
     auto lost_end = describe_lost_end(*ports_.disk, directory_);
     if (!lost_end) return lost_end.error();
     lost_end_ = std::move(*lost_end);
-    // A replica writes to its log before it may vote. A received snapshot loads without a log.
+    // A replica that may vote has written to its log, so an empty log has been lost. The loader
+    // does not notice that if a snapshot from the leader is present, which loads without a log.
     if (recovery && recovery->can_vote() && (*opened)->log->disk_bytes() == 0)
       lost_end_ = directory_ + ": the change log is missing";
     // A replica in the `fresh` state accepts no entries. A `fresh` state file next to a non-empty
@@ -256,12 +275,15 @@ class startup_recovery {
     return rebuilt;
   }
 
-  /// A damaged file beside an empty log says no more than an empty directory. If the replica
-  /// recovered, its peers would conclude that the group exists, and no replica would create it.
+  /// Replaces a recovery state file that is damaged.
+  ///
+  /// If the store is empty too, the replica starts as `fresh`, as in an empty directory. A
+  /// `recovering` replica would tell its peers that the group exists, and in a new cluster, no
+  /// replica would then create the group.
   result<std::unique_ptr<replica_store>> replace_recovery_state(const std::string& damage) {
     auto rebuilt = rebuild(damage);
     if (!rebuilt || !is_empty(**rebuilt)) return rebuilt;
-    return initialize(std::move(*rebuilt), true);
+    return initialize(std::move(*rebuilt), /*empty=*/true);
   }
 
   /// Updates an existing recovery state after a possible power loss or rollback. The log on disk is
@@ -276,8 +298,8 @@ class startup_recovery {
 
     // In both cases, the replica may lack acknowledged entries, and must catch up before it counts.
     if (maybe_rolled_back_) {
-      // A copy of a new directory says no more than an empty directory. If the replica recovered,
-      // its peers would conclude that the group exists, and no replica would ever create it.
+      // A copy of a replica that has never had data starts as `fresh`, for the reason given at
+      // replace_recovery_state().
       const bool is_new =
           store->log->last_index().is_none() &&
           (recovery.kind == recovery_kind::fresh || is_copy_without_data(*store, recovery));
@@ -336,8 +358,11 @@ class startup_recovery {
     return voters <= 1;
   }
 
-  /// An uncertain vote wins if all voters agree, so the only voter would elect itself and serve
-  /// without the lost writes. The operator must decide that.
+  /// Keeps the only voter of a group from electing itself after its log has lost its end.
+  ///
+  /// A rolled-back replica may still cast an uncertain vote, and such votes win if all voters
+  /// agree. The only voter would thus serve without the lost writes, which is for the operator to
+  /// decide. Clearing the flag takes that vote away.
   void refuse_to_vote(raft::recovery_state& recovery) {
     recovery.rolled_back = false;
     ports_.log->write(
@@ -391,7 +416,8 @@ class startup_recovery {
                               .disk_id = new_disk_id(),
                               .initial_members = {},
                               .boot_id = boot_id_};
-    // An intact log would open normally after a crash, so the flag must outlast its quarantine.
+    // A diverged log is intact, and would open normally if the node crashed before setting it
+    // aside. So the stored state keeps the flag `diverged` until the log is gone.
     next.diverged = aside == quarantine_state::last_copy;
     if (boot_id_ != 0) limits_.log.tail_state = unsynced_tail::lost;
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, next); !stored)
@@ -465,8 +491,9 @@ result<std::unique_ptr<replica_store>> open_store(const ports& node_ports,
   auto held = load_quarantines(node_ports.disk, parent_of(directory), *engine);
   if (!held) return held.error();
 
-  // A fresh replica may create the group again, whose entries then repeat the old epochs and
-  // indexes.
+  // Files that were set aside are later compared with the group's log by epoch and index. A fresh
+  // replica may create the group anew, with different entries under the same epochs and indexes.
+  // The comparison would then prove nothing, so keep such files for good.
   for (auto& each : *held) {
     if ((*store)->recovery.kind != recovery_kind::fresh ||
         each.files.state != quarantine_state::unexamined)

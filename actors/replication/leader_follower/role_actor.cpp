@@ -1,3 +1,17 @@
+// What all Raft roles have in common, in this order: the shared handlers, the end of a role,
+// election timing, upkeep of the store, and the reports for the status and the simulator.
+//
+// A role ends in two steps. transition_to() marks it as *ending*, after which it handles no more
+// messages. finish_when_idle() hands the store to the supervisor once all disk writes have
+// completed.
+//
+// Terms:
+// - The *assignment* is the cluster view's list of the group's replicas. A *move* changes that
+//   list: one replica *joins*, or *retires*, or both.
+// - The *configuration* is the list of members in the group's own log, which follows the
+//   assignment.
+// - A replica that has lost data does not *count* toward quorums until the leader admits it again
+//   (recovery_state.hpp).
 #include "actors/replication/leader_follower/role_actor.hpp"
 
 #include "actors/replication/leader_follower/election/leadership_transfer.hpp"
@@ -78,8 +92,9 @@ role_base::~role_base() {
 void role_base::on_exit() {
   supervised_role::on_exit();
   stop_inspection(*this);
-  // An ending role has no redirection. Such a role may also have lost its last reference, in which
-  // case handle() must not be called.
+  // Stop the registry from delivering the replica's frames directly to this actor. For an ending
+  // role, transition_to() has done so already. Such a role may also have lost its last reference,
+  // in which case handle() must not be called.
   if (group_ && !is_ending()) node().registry->cancel_redirect(group_->replica, handle());
   store_.reset();
   args_ = {};
@@ -183,21 +198,22 @@ void role_base::on_late_message(const local_message& msg) {
   if (f == nullptr) return defer_to_next_role(msg);
   if (!transition_) return;
 
-  // A leader with a stalled disk has withdrawn its claim, and may never end. The supervisor passes
-  // the requests of local clients on to the new leader.
+  // A leader whose disk is stalled cannot end, because its writes never complete. It has announced
+  // that it no longer leads, and the supervisor forwards the requests of local clients to the new
+  // leader.
   if (is_stranded_request(*f)) {
     const auto head = f->head();
     post(supervisor(), proxied_request{*f, {head.from.node, head.from.actor, head.epoch}});
     return;
   }
 
-  // Drop the frames that still arrive; clients will retry. If a request were queued for as long as
-  // the disk may take, the request could be executed after its reply had been sent and lost.
+  // Drop most other frames; their senders will retry. A queued request could wait for as long as
+  // the disk takes, and then be executed long after the client has had it executed elsewhere.
   if (f->type() != capnp::typeId<message::VoteRequest>() || transition_->next != role::follower)
     return report_dropped(node(), *f, "no_actor");
 
-  // Keep vote requests for the next role. The candidate would retry only after a timeout, during
-  // which the group would have no leader.
+  // Keep the latest vote request of each candidate for the next role. The candidate would retry
+  // only after a timeout, during which the group would have no leader.
   std::erase_if(transition_->pending, [f](const frame& older) {
     return older.type() == f->type() && older.head().from.node == f->head().from.node;
   });
@@ -246,12 +262,13 @@ duration role_base::election_timeout() {
 }
 
 void role_base::store_vote(const vote& new_vote, std::function<void()> on_done) {
-  // Epochs that a candidate skips are not failed elections and must not increase the election
-  // backoff.
+  // The election backoff grows with the distance between the current epoch and `last_leader_epoch`.
+  // A jump over several epochs is one election, so move `last_leader_epoch` along by the rest.
   if (new_vote.epoch > epoch())
     store_->last_leader_epoch.value += new_vote.epoch.value - epoch().next().value;
   log().store_vote(new_vote, [this, started_at = now(), on_done = std::move(on_done)] {
-    // Without the limit, a disk that hung for an hour would delay the next campaign for hours.
+    // Measure the write for election_timeout(). Limit the result, because a disk that hung for an
+    // hour would otherwise delay the next campaign for hours.
     if (leader_.is_none())
       store_->vote_sync_latency =
           std::min<duration>(now() - started_at, node().timing.request_timeout);
@@ -355,14 +372,16 @@ std::string role_base::name_of(node_id id) const {
   return member != nullptr ? member->name : node().name_of(id);
 }
 
+/// Returns whether the group counts on this replica's vote. During a move, the replica's own log
+/// may be outdated, so the leader's list of voters (`is_named_voter`) takes precedence.
 membership role_base::current_membership() const {
   const bool counts = store_->recovery.counts_for_quorum();
   // The leader's word on whether this replica votes. It is unset until a leader has said so.
   const bool has_heard_leader = store_->is_named_voter.has_value();
   const bool is_named_voter = store_->is_named_voter.value_or(false);
 
-  // A move adds the replica. The leader's quorums depend on a new voter even before the promotion
-  // has reached its log.
+  // A move adds the replica. It is a voter as soon as the leader names it as one, even if the entry
+  // that promotes it has not arrived yet.
   const bool is_promoted = is_named_voter && counts;
   if (is_joining() && !is_promoted)
     return counts || has_heard_leader ? membership::non_voter : membership::in_doubt;
@@ -371,7 +390,8 @@ membership role_base::current_membership() const {
   const bool leads_or_campaigns = role_ == role::leader || role_ == role::candidate;
   if (!leads_or_campaigns && is_retired()) return membership::non_voter;
 
-  // A replica that has lost its data cannot know whether a move has removed it already.
+  // Otherwise the replica is a voter, with one exception. If it has lost its data and a move is
+  // removing it, only the leader knows whether the removal has happened.
   if (counts || is_named_voter) return membership::voter;
   if (!rules::is_retiring(group_->assignment_or_all_nodes(), node().id)) return membership::voter;
   return has_heard_leader ? membership::non_voter : membership::in_doubt;
@@ -415,7 +435,9 @@ replica_facts role_base::collect_facts() const {
       .quorum_problem = has_stuck_leader ? condition_cause::CANNOT_COMMIT : condition_cause::NONE};
   if (leader_.is_none()) facts.leaderless_for = now() - store_->leaderless_since.value_or(now());
 
-  // An empty replica without peers creates its group at once, unless the group has existed.
+  // Find out whether the group's only replica has lost its data. An empty replica without peers
+  // creates its group at once. If it stays in the bootstrap role, the group must have existed
+  // before.
   if (assigned.involved_nodes().size() == 1) {
     if (role_ == role::bootstrap)
       facts.is_only_copy_lost = facts.leaderless_for >= election_grace(node().timing);
@@ -450,7 +472,8 @@ void role_base::fill_status(message::ServiceStatus::Builder status, const replic
   if (!facts.leaderless_for) status.setLeader(name_of(leader_));
   fill_members(status);
 
-  // Why the replica is not healthy. An earlier reason takes precedence, except over a marker.
+  // Why the replica is not healthy. The first reason that is set wins, except that the marker of a
+  // backup or a restore replaces any other.
   status.setCaughtUp(facts.is_caught_up && !facts.has_lost_data);
   if (!status.getCaughtUp() && !status.hasReason() && !leader_.is_none())
     status.setReason(catching_up_text(node().name, name_of(leader_), store_->applied.value,

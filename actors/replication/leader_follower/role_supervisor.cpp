@@ -1,3 +1,13 @@
+// The life of a replica, in order:
+// 1. start_opening() reads the store from disk, off the event loop.
+// 2. on_store_opened() starts the first role.
+// 3. Whenever a role ends, on_role_exited() starts the next one on the same store. If a snapshot
+//    from the leader has superseded the store, reopen() returns to step 1.
+// 4. At a shutdown, close_store() syncs the log, and exits.
+//
+// The *watchers* are the clients and proxies that have subscribed to changes of the leader. The
+// *tracker* finds the leader by asking other nodes. It is active only while the role cannot tell,
+// for example because a move has removed this replica.
 #include "actors/replication/leader_follower/role_supervisor.hpp"
 
 #include "actors/replication/leader_follower/candidate.hpp"
@@ -51,7 +61,8 @@ role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group
                              "Times that a replica of this node became the leader", labels);
   leader_partitions_ = registry->make_gauge(
       "understudy_leader_partitions", "Partitions of the service that this node leads", labels);
-  // No role runs while the store is being opened. In that case on_store_opened() quits.
+  // On a shutdown, ask the role to stop. If the store is still being opened, there is no role, and
+  // on_store_opened() quits instead.
   set_stop_handler([this] { post(current_actor(), stop_request{}); });
 }
 
@@ -91,8 +102,8 @@ void role_supervisor::on_role_exited(role_ended ended) {
   if (current_role() == role::leader) on_leader_update({{}, leader_.epoch});
   if (is_stopping()) return close_store(ended.store ? std::move(*ended.store) : nullptr);
 
-  // A role keeps its store if its disk is full, and a received snapshot supersedes the store. In
-  // both cases, the replica must be read from disk again.
+  // Two cases need the replica to be read from disk again. A role on a full disk cannot finish its
+  // writes, and returns no store. And a snapshot from the leader may have superseded the store.
   if (!ended.store) return fail("reopening the replica: " + ended.reason);
   if ((*ended.store)->is_superseded) return reopen(std::move(ended));
 
@@ -137,7 +148,8 @@ void role_supervisor::log_election(const role_args& args) {
 // -- Telling clients about the leader
 
 void role_supervisor::on_leader_update(const leader_update& update) {
-  // The proxies learn why the leader cannot commit when they renew their subscriptions.
+  // If this node leads as before, only the reason has changed, such as why it cannot commit. That
+  // needs no notice, because the proxies read it when they renew their subscriptions.
   const bool is_same_leadership = update.leader == leader_.leader && update.epoch == leader_.epoch;
   if (is_same_leadership && update.leader == node().id) {
     leader_.reason = update.reason;
@@ -154,13 +166,15 @@ void role_supervisor::on_leader_update(const leader_update& update) {
 void role_supervisor::on_proxied_request(const proxied_request& proxied) {
   if (!tracker_.is_active()) tracker_.reset(leader_.leader, leader_.epoch);
 
-  // A role that waits for its disk asks only to track the leader.
+  // An empty request comes from a role with a stalled disk, and only asks to track the leader.
   if (proxied.request.empty()) return tracker_.activate();
 
-  // A client answers each notice with OpenSession until it has a session.
+  // If the leader is not confirmed yet, subscribe the client, so that it learns of the right one.
+  // Do not do so for OpenSession: a client without a session answers each notice with another
+  // OpenSession, and the two would never stop.
   const bool opens_session = proxied.request.type() == capnp::typeId<message::OpenSession>();
   if (!tracker_.is_confirmed() && !opens_session)
-    watchers_.add(proxied.client, current_notice(true));
+    watchers_.add(proxied.client, current_notice(/*graceful=*/true));
   tracker_.forward(proxied.request, proxied.client);
 }
 

@@ -1,3 +1,10 @@
+// An entry passes through the store in three steps: append() adds it to the log and to `unapplied`,
+// commit_up_to() (in the header) advances the commit index, and apply() writes its changes to the
+// records and the client sessions.
+//
+// The *feed* passes committed changes to their observers, and to exports such as a backup. The
+// *loss journal* records the writes that this replica has discarded from its log, until their fate
+// is known.
 #include "actors/replication/leader_follower/store.hpp"
 
 #include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
@@ -17,8 +24,8 @@ void resolve_losses(loss_journal& losses, const log_entry& entry,
                     message::LogEntry::Reader content) {
   losses.on_entry_survived(entry.epoch, entry.index);
   const auto outcomes = content.getOutcomes();
-  // A retry uses the same acknowledgement mode, so the list of asynchronous requests tells which of
-  // the lost requests have changed records this time.
+  // Find the requests that have changed records. The entry lists them only for the acknowledgement
+  // `async`. That suffices here, because a retry has the same mode as the lost request.
   std::vector<bool> changed(outcomes.size(), false);
   for (auto request : content.getAsyncRequests())
     if (request.getOutcomeIndex() < changed.size()) changed[request.getOutcomeIndex()] = true;
@@ -50,8 +57,9 @@ void replica_store::open_feed(const node_ptr& node, const group& spec) {
   resume_feed();
 }
 
-/// A state from a fuzzy snapshot is exact only from `consistent_index` on. A witness has no
-/// records.
+/// Lets the feed publish again, once the records are exact. A snapshot is written while the records
+/// change, so records that were loaded from one are exact only from `consistent_index` on. A
+/// witness has no records at all.
 void replica_store::resume_feed() {
   if (feed && applied >= consistent_index && !recovery.witness) feed->resume();
 }
@@ -127,7 +135,9 @@ void replica_store::apply(const log_entry& entry) {
   // is that of the entry, so that all replicas agree.
   sessions.keys().expire(content.getCreatedMillis());
   for (auto mark : content.getSessions()) {
-    // A backup has the changes of earlier requests, but not their keys.
+    // The special session `all_keys_session` marks the restore of a backup. A backup holds the
+    // changes of earlier requests, but not their idempotency keys, so the known keys no longer
+    // apply.
     if (mark.getSession() == all_keys_session.value)
       sessions.keys().forget_all(content.getCreatedMillis());
     else

@@ -1,3 +1,7 @@
+// The timer is lazy. A message from the leader only moves `election_deadline`, and sets no timer.
+// When the one pending timer fires, on_timer() either campaigns, or arms the timer for the new
+// deadline. on_node_status() is the fast path: it campaigns early if the leader's node is
+// suspected.
 #include "actors/replication/leader_follower/election/election_timer.hpp"
 
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
@@ -73,7 +77,8 @@ void on_timer(follower_actor* self, time_point due) {
 
   // The timeout has expired. A replica that must not lead waits for another candidate.
   if (!can_campaign(self)) {
-    // The leader may be quiescent. Another follower would wake it by a pre-vote.
+    // This replica cannot send a pre-vote, which would wake a quiescent leader. Send a harmless
+    // request that has the same effect.
     if (!self->group().partition.is_sole())
       self->broadcast<message::RecoveryStateRequest>(
           self->configuration().voters(),
@@ -121,10 +126,12 @@ bool is_leader_alive(follower_actor* self, node_id requester) {
   return self->now() - last_sign_of_life(self) < leader_timeout(self);
 }
 
-/// Learners, non-members and witnesses never campaign. Learners and non-members still grant votes,
-/// because such a node may not have received the entry that made the node a voter (Raft thesis,
-/// 4.1). A replica that lacks the entries which complete its snapshot has no usable state, and
-/// could win if the other disks were rolled back.
+/// Besides a replica that may not vote, three kinds never campaign:
+/// - A witness, which has no records.
+/// - A replica that lacks the entries that make its snapshot consistent. It has no usable records,
+///   but could win if the other disks were rolled back.
+/// - A learner or a non-member. Such a replica still grants votes, because it may not have received
+///   the entry that made it a voter (Raft thesis, 4.1).
 bool can_campaign(follower_actor* self) {
   const auto& store = self->store();
   const bool has_usable_records =

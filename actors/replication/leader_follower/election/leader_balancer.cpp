@@ -1,3 +1,12 @@
+// The first part of this file is the pure leader order. The second part applies it, once per
+// heartbeat, in leader_balancer::tick():
+// 1. assigned_order_of() collects the facts about each voter.
+// 2. choose_leader() picks the node that should lead.
+// 3. If that node has stayed the choice for long enough, tick() starts a leadership transfer.
+//
+// A *departure* is a node's reason to give up the leadership, and the enum lists these reasons from
+// the least to the most urgent. A node is *distant* if its round trips to the majority are long. A
+// leader is *pinned* if an operator has chosen it.
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
 
 #include "actors/replication/leader_follower/leader.hpp"
@@ -85,8 +94,8 @@ duration election_timeout_min(const role_base& self) {
   return self.node().timing.election_timeout_min;
 }
 
-/// Returns false if cut links keep `node` from winning an election. Its attempt would still depose
-/// the leader, and the next leader would know nothing of the failure.
+/// Returns false if cut links keep `node` from winning an election. A transfer to that node would
+/// still depose the leader. The next leader would not know of the failure, and would try it again.
 bool reaches_voter_majority(const role_base& self, node_id node) {
   const auto& links = self.node().observed->links;
   if (!links.has_cut_links()) return true;
@@ -139,7 +148,8 @@ void mark_voters_without_address(const role_base& self, rules::assigned_order& o
   if (reports.is_empty()) return;
   const auto fitness_of = [&](node_id node) {
     const auto fitness = reports.of(node, self.group().service.name()).fitness;
-    // Only an attempt can end the doubt about a node, so a leader stays until it has failed.
+    // A node that has failed to add the addresses before can clear that doubt only by another
+    // attempt, for which it must lead. So the leader counts as fit unless it is unfit right now.
     const bool may_try = node == self.node().id && fitness != address_fitness::unfit;
     return may_try ? address_fitness::fit : fitness;
   };
@@ -161,8 +171,8 @@ void mark_slow_voters(const role_base& self, rules::assigned_order& order) {
   if (2 * order.distant.size() >= voters.size()) order.distant.clear();
 }
 
-/// Returns false if `node` would replace the leader only for being faster, but is not measured to
-/// be much faster right now.
+/// Returns true if a transfer to `node` is justified. If the leader's only fault is that it is
+/// slow, `node` must have a higher priority, or be measured as much faster right now.
 bool is_worth_transfer(const role_base& self, const rules::assigned_order& order, node_id node) {
   const auto local_node = self.node().id;
   const auto departure = order.departure_of(local_node);
@@ -187,7 +197,8 @@ rules::assigned_order assigned_order_of(const role_base& self) {
   mark_cut_off_voters(self, order);
   mark_voters_without_address(self, order);
 
-  // For a service on all nodes with priorities, the rotation replaces the assignment's order.
+  // Use the assignment's order of replicas, unless the service has priorities and runs on all nodes
+  // (a replication factor of 0). The rotation alone is even in that case.
   const auto* assigned = view->find_assignment(spec.service.name(), spec.partition.index);
   if (assigned == nullptr) return order;
   if (view->priorities.empty() || view->placements.at(spec.service.name()).replication_factor != 0)
@@ -273,7 +284,7 @@ void leader_balancer::tick() {
   const backoff series{backoff_min, backoff_timeouts_max * election_timeout_min(*self_)};
   backoff_ = series.next(backoff_);
   // A rejected transfer is retried after the backoff.
-  (void)transfer.start_to(preferred, false);
+  (void)transfer.start_to(preferred, /*pinned=*/false);
 }
 
 bool leader_balancer::pin_leader() {

@@ -1,3 +1,11 @@
+// A transfer takes these steps:
+// 1. start_to() or start_to_any() creates `attempt_`. From then on, the leader redirects requests.
+// 2. resume() runs after each append reply. Once a follower has the whole log, it becomes the
+//    successor, and gets TimeoutNow.
+// 3. The successor's election ends this role. Until then, tick() repeats TimeoutNow on each
+//    heartbeat, and gives up at the deadline.
+//
+// tick() also starts a transfer by itself if the leader's disk is full or stalled.
 #include "actors/replication/leader_follower/election/leadership_transfer.hpp"
 
 #include "actors/replication/leader_follower/election/leader_balancer.hpp"
@@ -29,9 +37,12 @@ bool has_successor(leader_actor* self) {
                              [&](const tracked_follower& f) { return can_take_over(self, f); });
 }
 
-/// The role cannot end before its log advances beyond `durable`. A leader that has stepped down
-/// therefore withdraws its claim here, and lets its supervisor find the next leader for the local
-/// clients.
+/// Keeps the local clients served while the disk is stuck at the index `durable`. Repeats itself
+/// until the disk advances.
+///
+/// A role ends only when its writes have completed, so a leader that has stepped down may linger.
+/// It therefore announces here that it no longer leads. The empty proxied_request makes the
+/// supervisor look for the next leader.
 void watch_stalled_disk(leader_actor* self, log_index durable) {
   if (self->log().durable_index() != durable) return;
   const auto& node = self->node();
@@ -69,8 +80,9 @@ void leadership_transfer::resume() {
   if (!attempt_ || !attempt_->successor.is_none()) return;
   if (!self_->state.batch->empty()) return;
 
-  // The next leader finds the reply to a write in the log, but not a rejection. A client that
-  // misses one would report its request as unknown.
+  // Wait briefly for the pending replies to go out. If a client misses the reply to a write, the
+  // next leader finds it in the log. A rejection is not logged, so the client would have to report
+  // its request as unknown.
   if (!self_->state.pipeline.is_idle() && self_->now() < attempt_->drain_deadline) return;
 
   const auto next = leader_balancer::first_eligible(*self_, [&](node_id node) {
@@ -136,9 +148,10 @@ void leadership_transfer::start_to_any() {
   // The only voter has nobody to hand over to.
   if (self_->configuration().voter_count() < 2)
     return self_->transition_to(role::follower, "the node is shutting down");
-  // A transfer to a named node is replaced, because its timeout would keep this leader.
+  // Keep a running transfer to any follower. Replace one to a named node, because this node would
+  // remain the leader if that one timed out.
   if (attempt_ && attempt_->target.is_none()) return;
-  start({}, 2 * duration{self_->node().timing.election_timeout_min}, false);
+  start(/*target=*/{}, 2 * duration{self_->node().timing.election_timeout_min}, /*pinned=*/false);
 }
 
 status leadership_transfer::start_to(node_id target, bool pinned) {
@@ -175,7 +188,8 @@ status leadership_transfer::start_to(node_id target, bool pinned) {
 }
 
 bool leadership_transfer::tick() {
-  // A leader that has to leave steps down even without a successor. Any other leader stays.
+  // The attempt has timed out. If any successor would have done, the leader has to leave, and steps
+  // down without one. After an attempt with a named target, it remains the leader.
   if (attempt_ && self_->now() > attempt_->deadline) {
     const auto target = attempt_->target;
     if (target.is_none()) {

@@ -35,9 +35,9 @@ void handle_rival_candidate(role_base* self, const frame& f, const sender& from)
   // A leader is alive, and so refuses every pre-vote. A candidate knows no leader to protect.
   if (request.getPreVote()) {
     const bool is_granted =
-        !self->is_leader() &&
-        rules::should_grant_pre_vote(self->epoch(), self->log_end(), false, ballot);
-    return send_vote_reply(self, ballot, true, is_granted);
+        !self->is_leader() && rules::should_grant_pre_vote(self->epoch(), self->log_end(),
+                                                           /*leader_alive=*/false, ballot);
+    return send_vote_reply(self, ballot, /*pre_vote=*/true, is_granted);
   }
 
   // Only a follower votes for others, so the next role gets the request.
@@ -46,7 +46,7 @@ void handle_rival_candidate(role_base* self, const frame& f, const sender& from)
                                self->name_of(from.node) + " campaigns in a newer epoch", f);
 
   // The request is for a past epoch, or for one in which this node has voted for itself.
-  send_vote_reply(self, ballot, false, false);
+  send_vote_reply(self, ballot, /*pre_vote=*/false, /*granted=*/false);
 }
 
 /// Handles an append request or snapshot chunk that a candidate or leader receives from another

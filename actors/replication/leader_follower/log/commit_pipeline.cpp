@@ -1,3 +1,13 @@
+// Executed requests pass through four stages:
+// 1. They collect in the open batch, until flush() decides to append it (can_append_batch()).
+// 2. The new entry joins the *backlog*, the list of uncommitted entries. It may *linger*, that is,
+//    be held back so that several entries share one message.
+// 3. release_entries() sends it to the followers.
+// 4. advance_commit() commits it, and release_replies() answers the clients.
+//
+// A read adds no entry. Its reply waits for a heartbeat *round*, which proves the leadership once a
+// majority has acknowledged it (lease.hpp). To save messages, a round for reads goes only to a
+// majority. It is *hedged*, that is, repeated to all followers, if it is not confirmed soon.
 #include "actors/replication/leader_follower/log/commit_pipeline.hpp"
 
 #include "actors/replication/leader_follower/leader.hpp"
@@ -41,9 +51,12 @@ bool is_leader_disk_busy(leader_actor* self) {
   return waiting > (one_is_enough ? 0 : 1);
 }
 
-/// Returns how many entries may wait for their commit, if `count` entries have just taken `time`.
-/// They get the fifth of the timeout that the request_scheduler leaves. The minimum is twice what
-/// group commit needs.
+/// Returns how many entries may be uncommitted at once, given that `count` entries have just taken
+/// `time` to commit.
+///
+/// The request_scheduler may use four fifths of a request's timeout, so the backlog must commit
+/// within the last fifth. The minimum is twice the number of entries that group commit keeps in
+/// flight.
 std::uint64_t committable_entries(std::size_t count, duration time, duration request_timeout) {
   const auto fitting = request_timeout / 5 * static_cast<std::int64_t>(count) / (time + 1us);
   constexpr std::int64_t entries_min = 8;
@@ -62,8 +75,8 @@ duration pipelining_interval(leader_actor* self, log_index index, duration time)
   return std::max(time / entries_per_commit_time, group_commit_delay_min);
 }
 
-/// Passes the turn for a snapshot on once its holder has finished or has fallen silent. The leader
-/// has the turn while no follower wants it.
+/// Chooses the replica that may write a snapshot. The replicas take turns, and the turn passes on
+/// once its holder has finished or has fallen silent. The leader has it while no follower wants it.
 void assign_snapshot_turn(leader_actor* self) {
   auto& s = self->state;
   auto* snapshots = self->store().snapshots.get();
@@ -185,8 +198,9 @@ bool commit_pipeline::can_append_batch() {
   return false;
 }
 
-/// Asks only the followers that have acknowledged the confirmed round, and so are a majority. A new
-/// commit index goes to all followers, because their own reads may be waiting for it.
+/// Starts a heartbeat round for reads. It goes only to the followers that have acknowledged the
+/// last confirmed round, which are a majority. If the commit index has changed, the round goes to
+/// all followers, because their own reads may be waiting for that index.
 void commit_pipeline::start_read_round() {
   const auto commit = self_->store().commit;
   const bool is_news = commit != announced_commit_;
@@ -289,9 +303,9 @@ void commit_pipeline::enqueue_reply(pending_reply reply) {
   // A reply that depends on no data, such as a redirect, need not wait.
   if (reply.index.is_none()) return send_pending_reply(self_, reply);
 
-  // The local disk alone does not suffice if another leader may have been elected. Nor does it
-  // while the followers respond but store nothing, because the writes that a failover loses would
-  // have no bound.
+  // An `async` reply needs only the local disk, and a failover may lose its write. Wait for a
+  // majority instead in two cases: after a pause, another leader may have been elected; and while
+  // the followers respond but store nothing, the number of writes at risk would grow without bound.
   if (reply.mode == acknowledgement::async) {
     const bool may_be_deposed = s.rounds.is_unconfirmed_after_pause(self_->now());
     if (may_be_deposed || s.quorum_loss.cannot_commit()) reply.mode = acknowledgement::quorum;
@@ -301,8 +315,9 @@ void commit_pipeline::enqueue_reply(pending_reply reply) {
   // committed (Raft thesis, 6.4).
   reply.index = std::max(reply.index, s.epoch_start_index);
 
-  // If the reply waits for an entry that is appended after the request arrived, the commit of that
-  // entry confirms the leadership.
+  // The leader must prove that it still led after the request arrived. If the reply waits for an
+  // entry that is not appended yet, the commit of that entry is the proof. Otherwise it needs a
+  // round.
   if (reply.index <= self_->log().last_index() && reply.mode != acknowledgement::async)
     confirm_leadership(reply);
   replies_.push(std::move(reply), self_->store().commit);
@@ -325,6 +340,7 @@ void commit_pipeline::release_replies() {
 }
 
 batch_limits commit_pipeline::current_limits() const {
+  // The disk space that a batch must leave free.
   constexpr std::size_t reserve = 64u << 10;
   const auto& limits = self_->group().limits;
   const auto& log = self_->log();
@@ -332,13 +348,16 @@ batch_limits commit_pipeline::current_limits() const {
 
   // The uncommitted entries must fit both the group's limit and the node's memory.
   const auto capacity = std::min(limits.uncommitted_bytes, memory_.limit() / uncommitted_copies);
-  // However scarce memory is, the node takes one large write at a time, which may be a delete.
+  // A request may exceed the free capacity, unless the node's memory is the limit and replication
+  // has used up its guaranteed share. Thus one large write, which may be a delete, always fits.
   const auto& account = memory_.account();
   const bool is_within_share = account.held(memory_use::replication) <= account.guaranteed();
 
   // The followers can commit without the leader's disk, so the limit on uncommitted entries does
   // not bound the unwritten ones. Only large batches overtake a busy disk (can_append_batch()).
   const bool has_room = self_->store().backlog->has_room(limits.append_bytes / 4);
+
+  // Entries beyond this index would not be committed within the request timeout.
   const log_index timely{log.last_index().value - backlog_.size() + backlog_entries_max_};
 
   return {.available_bytes = capacity - std::min(backlog_bytes_ + batch_bytes, capacity),
@@ -355,6 +374,8 @@ batch_limits commit_pipeline::current_limits() const {
           .last_timely_index = has_room ? timely : log_index{}};
 }
 
+/// The progress watch reports a stall if the returned value stays the same. nullopt means that the
+/// pipeline has nothing to do, or waits for a disk or a peer.
 progress_mark commit_pipeline::progress() const {
   const auto reached = watermarks();
   // If the leader could append or commit, the commit index must move. Otherwise only ready replies

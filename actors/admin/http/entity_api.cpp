@@ -267,8 +267,10 @@ void write_node_addresses(message::ServiceList::Builder out, const node_context&
     return address_of(each).port == 0 || node.observed->distrusted->contains(each.address);
   });
 
-  for (unsigned i = 0; auto listed : out.initNodes(static_cast<unsigned>(nodes.size()))) {
-    const auto& each = nodes[i++];
+  auto list = out.initNodes(static_cast<unsigned>(nodes.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    auto listed = list[i];
+    const auto& each = nodes[i];
     listed.setIdentity(node.cluster + "/" + each.name);
     listed.setAdmin(to_string(address_of(each)));
     listed.setCertificateName(each.certificate_name.empty()
@@ -549,8 +551,10 @@ void stream_entity(const node_context& node, const std::string& service,
 std::string describe_services(const node_context& node, const std::vector<service>& services,
                               const std::vector<service_config>& configs, http_port port) {
   return make_json<message::ServiceList>([&](message::ServiceList::Builder out) {
-    for (unsigned i = 0; auto listed : out.initServices(static_cast<unsigned>(services.size()))) {
-      const auto& each = services[i++];
+    auto list = out.initServices(static_cast<unsigned>(services.size()));
+    for (unsigned i = 0; i < list.size(); ++i) {
+      auto listed = list[i];
+      const auto& each = services[i];
       listed.setName(each.name());
       if (const auto* actor = node.entity_host->find_actor(each.name())) {
         listed.setClassId(actor->class_id);

@@ -261,7 +261,11 @@ std::string key_list(const std::vector<partition_reply>& replies, const std::str
       keys.emplace(text_of(key));
   return make_json<message::KeyList>([&](message::KeyList::Builder out) {
     auto list = out.initKeys(static_cast<unsigned>(keys.size()));
-    for (unsigned i = 0; const auto& each : keys) list.set(i++, each);
+    unsigned next = 0;
+    for (const auto& each : keys) {
+      list.set(next, each);
+      ++next;
+    }
     if (!cursor.empty()) out.setCursor(cursor);
   });
 }

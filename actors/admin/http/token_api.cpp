@@ -92,8 +92,9 @@ http_response list_tokens(const node_context& node) {
   });
   return {200, make_json<message::TokenList>([&](message::TokenList::Builder out) {
             auto list = out.initTokens(static_cast<unsigned>(tokens.size()));
-            for (unsigned i = 0; const auto& each : tokens) {
-              auto to = list[i++];
+            for (unsigned i = 0; i < list.size(); ++i) {
+              const auto& each = tokens[i];
+              auto to = list[i];
               to.setId(each.id());
               to.setCreator(each.creator.empty() ? "anonymous" : each.creator);
               to.setExpiresAt(utc_text(each.expires_at_ms / 1000));

@@ -57,7 +57,7 @@ void fill_memory_holders(message::NodeStatus::Builder status, const memory_limit
 }  // namespace
 
 void add_resource_status(const node_context& node, message::NodeStatus::Builder status) {
-  // A node without a limit does not measure its memory.
+  // Memory is reported only if there is a limit to compare it with.
   if (node.memory->is_limited()) {
     const auto memory = node.memory->status();
     fill_usage(status.initMemory(), {memory.sample.used, memory.sample.limit}, memory.exhausted);

@@ -220,7 +220,7 @@ void write_actor_tree(document::Node::Builder out, report_reader report) {
 }
 
 /// Returns the text of the cell for `replica` on `node` in the grid of partitions.
-std::string shown_role(const replica_health& replica, const node_health& node) {
+std::string grid_cell_text(const replica_health& replica, const node_health& node) {
   if (!replica.is_member && !replica.is_moving) return "none";
   if (node.presence == node_presence::unreachable) return "unreachable";
   return std::string{role_name(replica.role)};
@@ -391,7 +391,7 @@ class cluster_renderer {
       const auto& replica = service.partitions[i].replicas[position];
       if (replica.is_behind) behind.push_back(i);
       if (replica.is_moving) moving.push_back(i);
-      roles.set(i, shown_role(replica, node));
+      roles.set(i, grid_cell_text(replica, node));
       lag.set(i, replica.lag_entries);
     }
     out.setBehind(kj::arrayPtr(behind.data(), behind.size()));

@@ -1,3 +1,16 @@
+// A batch of requests takes five steps:
+//
+// 1. submit() lets the router forward the batch if another leader should execute it.
+// 2. The session barrier holds the batch until this leader has the writes that the client has seen.
+// 3. execute() queues the batch. The queue runs it in slices, so that other work gets a turn.
+// 4. execute_slice() runs the handlers in the core, which stores and replicates the writes.
+// 5. release_replies() sends the reply once enough leaders have stored the writes.
+//
+// The core calls advance() after each heartbeat, sync and message from a peer. That function
+// decides whether the leader serves, and continues the batches that wait in steps 2 and 5.
+//
+// A *move* changes which nodes have a replica of the partition. During a move, a node that gains
+// its replica is *joining*, and a node that loses it is *retiring*.
 #include "actors/replication/leader_leader/leader.hpp"
 
 #include "actors/replication/leader_leader/session_barrier.hpp"
@@ -145,7 +158,8 @@ class leader final : public node_actor {
         .reject_all = std::move(reason),
         .released_reply_bytes = write_quorum_.released_bytes()};
 
-    // A weak read learns how long ago this leader last had the entries of all peers.
+    // A weak read is one that accepts stale data. It learns the staleness: how long ago this leader
+    // last had the entries of all peers.
     if (weak_read) {
       if (const auto synchronized_at = core_->replication().peers().synchronized_at())
         options.staleness = now() - *synchronized_at;
@@ -153,8 +167,11 @@ class leader final : public node_actor {
     write_quorum_.add(core_->execute(slice, options));
   }
 
-  /// A peer that sends but does not hear this node is unreachable for writes. Otherwise one deaf
-  /// node would stop every write with the level "all" on every node.
+  /// Sends the replies whose writes enough leaders have stored.
+  ///
+  /// Over a one-way link, this node hears a peer, but the peer is deaf: it receives no entries, and
+  /// so never acknowledges them. A write with the level "all" would wait for that peer in vain, so
+  /// deaf peers count as unreachable.
   void release_replies() {
     auto progress = core_->replication().progress();
     for (const auto deaf : node().observed->links.reporters_deaf_to(node().id))
@@ -178,8 +195,9 @@ class leader final : public node_actor {
   // -- Progress and routing
 
   void on_opened() {
-    // The previous incarnation may have executed a request and lost the entry, so a retry of any
-    // request that was first sent before now must be rejected.
+    // Before a restart, this leader may have executed a request and lost the entry in the crash. It
+    // cannot tell the retry of such a request from a new request, and would execute it twice. It
+    // therefore rejects the retries of all requests that were first sent before now.
     auto& data = core_->local_store();
     data.requests().mark_evicted_until(data.clock().next(node().cluster_time_ms()));
 
@@ -245,9 +263,11 @@ class leader final : public node_actor {
     core_->log_waiting_reason(waiting_reason());
   }
 
-  /// Keeps a node from serving the volume of another cluster. The node is the stray one only if it
-  /// has heard no peer, and foreign nodes answer at most addresses of its group. Foreign nodes that
-  /// merely connect to this node prove nothing, and must not stop it.
+  /// Stops serving if this node seems to have started with the data directory of another cluster.
+  ///
+  /// A foreign node belongs to another cluster. When two such nodes meet, either may be the wrong
+  /// one. This node blames itself only if it has heard no peer, and foreign nodes answer at a
+  /// majority of its group's addresses. Foreign nodes that only connect to this node do not count.
   void check_for_foreign_nodes() {
     const auto peers = core_->replication().peers().all();
     foreign_cluster_reason_.clear();

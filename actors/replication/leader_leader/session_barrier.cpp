@@ -63,8 +63,8 @@ void session_barrier::submit(const frame& request, const sender& from) {
 
 void session_barrier::release_ready() {
   held_requests_.release(self_.now(), [this](const held_request& each, bool overdue) {
-    // A request leaves the queue when it may run, or with the reason for its
-    // wait when it is overdue.
+    // A request stays in the queue while check() objects and its deadline has not passed. After the
+    // deadline, the objection becomes the reason for its rejection.
     auto reason = check(each);
     if (reason && !overdue) return false;
     execute_(each.request, each.from, std::move(reason));

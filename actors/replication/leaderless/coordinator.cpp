@@ -202,8 +202,9 @@ class coordinator final : public node_actor, public parent_actor {
   void set_levels(waiting_request& request, message::SubmitBatch::Reader batch) const {
     request.levels = levels_for(batch);
     auto& options = request.command.options;
-    // A quorum read must not return a version that a later quorum read could
-    // miss (ABD's write-back).
+    // A quorum read may see a version that only one replica has stored. A later quorum read could
+    // miss that replica, and return an older version. The reply therefore waits until a majority
+    // has stored the version (the write-back of Attiya, Bar-Noy and Dolev).
     options.required.reads_on_majority = request.levels.reads > 1;
     options.staleness = request.levels.reads > 1 ? duration{0} : staleness();
   }
@@ -222,10 +223,10 @@ class coordinator final : public node_actor, public parent_actor {
     });
   }
 
-  /// Returns true if no entry has arrived since the last task, and the heartbeats of all replicas
-  /// confirm that none is missing. The heartbeats then stand in for a task's read quorum, which
-  /// would cause most of the traffic of an idle cluster. They may be as old as the answers of a
-  /// quorum.
+  /// Returns true if no entry has arrived since the last task, and recent heartbeats of all
+  /// replicas confirm that none is missing. A task then needs no read quorum, whose queries would
+  /// be most of the traffic of an idle cluster. "Recent" means within the request timeout, because
+  /// the answers of a quorum may be that old too.
   bool is_idle() const {
     const auto age = staleness();
     return age && *age <= node().timing.request_timeout &&
@@ -267,6 +268,15 @@ class coordinator final : public node_actor, public parent_actor {
   }
 
   /// Executes or rejects `request` and returns true, or returns false if the request must wait.
+  ///
+  /// The first case that applies decides:
+  /// 1. The replica has not reported under the new assignment yet: wait.
+  /// 2. The replica does not serve: send the client to another replica.
+  /// 3. The read quorum is complete, and the entries that the client has seen are here: execute.
+  ///    A write first waits for missing replicas that are expected back.
+  /// 4. The read quorum cannot be reached, or the deadline has passed: reject.
+  /// 5. The router now prefers another replica for this node's clients: send the client there.
+  /// 6. Otherwise: wait.
   bool try_execute(waiting_request& request, bool overdue) {
     // The answers so far belong to the previous assignment.
     if (is_adopting() && !overdue) return false;
@@ -349,7 +359,7 @@ class coordinator final : public node_actor, public parent_actor {
 
   // -- 5. Write quorum
 
-  /// The replica reports its state after flushing the batch, which then releases the reply.
+  /// Holds the reply. The replica's next report, which follows its flush, may then release it.
   void on_executed(const multi_writer::executed_batch& batch) { write_quorum_.add(batch); }
 
   void on_replica_state(const replica_state& update) {
@@ -482,6 +492,7 @@ class coordinator final : public node_actor, public parent_actor {
 
 }  // namespace
 
+/// A proxy describes R by the same three levels as W: `async` is one replica, `quorum` a majority.
 multi_writer::proxy_settings proxy_settings_of(const settings& options,
                                                acknowledgement acknowledge) {
   using level = read_policy::kind;

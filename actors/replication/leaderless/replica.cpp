@@ -1,3 +1,12 @@
+// The replica is a thin actor around a replica_core. It has three tasks, one per section below:
+//
+// 1. Run the coordinator's commands. Batches and periodic tasks share one queue.
+// 2. Report its progress to the coordinator, which counts the quorums (advance(), publish()).
+// 3. Decide when it may serve (update_phase()).
+//
+// A directory is *initialized* if it carries a durable mark which says that the replica has all
+// writes that it ever acknowledged. A new directory lacks the mark, and a copied or rolled-back one
+// loses it.
 #include "actors/replication/leaderless/replica.hpp"
 
 #include "actors/replication/multi_writer/replica_core.hpp"
@@ -110,7 +119,8 @@ class replica final : public node_actor {
     post(coordinator_, task_finished{task, has_more});
   }
 
-  /// Returns true if check_disks() rejects the writes that need a quorum.
+  /// Returns true if at least half of the replicas are short of disk space, so that the others
+  /// cannot form a write quorum.
   bool is_majority_at_disk_reserve() const {
     const auto& replicas = group_.replicas();
     return 2 * node().disk_space->find_shortage(replicas, 0, false).size() >= replicas.size();
@@ -155,11 +165,14 @@ class replica final : public node_actor {
     });
   }
 
+  /// Sends the replica's state to the coordinator, which counts the quorums from it.
   void publish() {
     auto& replication = core_->replication();
-    post(coordinator_,
-         replica_state{replication.peers().incarnation(), can_execute(), waiting_reason_,
-                       replication.progress(), core_->is_disk_degraded()});
+    post(coordinator_, replica_state{.incarnation = replication.peers().incarnation(),
+                                     .serving = can_execute(),
+                                     .waiting_reason = waiting_reason_,
+                                     .progress = replication.progress(),
+                                     .is_disk_degraded = core_->is_disk_degraded()});
   }
 
   // -- Starting to serve
@@ -172,7 +185,8 @@ class replica final : public node_actor {
 
   bool is_initialized() { return core_->local_store().log().is_initialized(); }
 
-  /// A replica that lacks entries which it once acknowledged would break quorum intersection.
+  /// Stops serving, and treats the directory as new. If the disk has lost entries that the replica
+  /// once acknowledged, a read quorum that counted this replica could miss acknowledged writes.
   void distrust_disk(const std::string& reason) {
     node().ports.log->write(
         severity::event, node().name + " may have lost durable entries of " + group_.name() + ": " +
@@ -187,6 +201,9 @@ class replica final : public node_actor {
     if (peers.rollback_reported && is_initialized())
       distrust_disk("a peer detected that the disk was restored from an older copy");
 
+    // An initialized replica only has to catch up. An uninitialized one must first merge with
+    // enough peers. If a move has just made it a replica (it is "switching in"), the core applies
+    // the rules for moves instead.
     if (!core_->is_serving() && !peers.rollback_reported &&
         (is_initialized() ? has_caught_up(peers) : core_->is_switching_in() || may_join(peers)))
       (void)core_->try_start_serving(peers);
@@ -208,9 +225,13 @@ class replica final : public node_actor {
     return peers.caught_up_with_reachable && peers.acked + 1 >= group_.majority();
   }
 
-  /// Returns true if an uninitialized replica has merged with enough peers. A majority of the other
-  /// replicas intersects every write quorum that included this replica's lost disk. If some peers
-  /// are missing, the replica first waits until its old acknowledgements have expired there.
+  /// Returns true if an uninitialized replica has merged with enough peers, that is, has received
+  /// their entries.
+  ///
+  /// The lost disk may have been part of a write quorum. A majority of the other replicas includes
+  /// another member of every such quorum, and so has all acknowledged writes. But a peer that is
+  /// not merged may still count an acknowledgement of the lost disk for a write in progress. The
+  /// replica therefore first waits until such acknowledgements have expired.
   bool may_join(const multi_writer::peer_table::summary& peers) const {
     if (peers.unmerged.empty()) return true;
     const auto ack_lifetime = multi_writer::contact_timeout(node().timing);

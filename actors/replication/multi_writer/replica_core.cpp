@@ -1,3 +1,19 @@
+// The sections of this file follow the life of a replica:
+//
+// 1. Opening. The store replays its log on the executor. All else runs in the owning actor.
+// 2. Starting to serve. The owner calls try_start_serving() until it succeeds.
+// 3. Moves, which change the nodes that have a replica of the partition.
+// 4. Heartbeats. tick() drives anti-entropy, snapshots and the checks of the disk.
+// 5. Requests, and then the entries and snapshots of peers. Each ends in notify().
+// 6. Status and shutdown.
+//
+// Terms:
+// - A directory is *initialized* once it carries a durable mark which says that the replica has
+//   caught up and may serve. To *bootstrap* is to give a new directory that mark.
+// - A replica is *merging* while it combines a peer's snapshot with its own records.
+// - A replica is *switching in* while a move turns it from a joining node into a full replica.
+// - A partition is *quiescent* while it is idle and in sync. Its heartbeats are then less frequent.
+// - A *vector* is a version vector: for each writer, the number of its last entry in some set.
 #include "actors/replication/multi_writer/replica_core.hpp"
 
 #include "actors/heartbeat/speed_rules.hpp"
@@ -71,8 +87,7 @@ replica_core::components::components(replica_core& core, std::unique_ptr<store> 
       move(core.self_, core.group_, *data, replication.peers(), lost_writes),
       inspection(core.self_.node().id, core.group_, *data, [&core] { return core.is_serving(); }) {}
 
-/// Messages that arrive before the store is open are dropped. The peers repeat them. An empty
-/// status tells them meanwhile that this replica is loading, and not cut off (work_gate.hpp).
+/// Messages that arrive before the store is open are dropped, and the peers repeat them later.
 std::vector<typed_handler> replica_core::peer_handlers() {
   return {on<message::SyncStatus>(
               [this](auto status, const sender& from) { handle_status(status, from); }),
@@ -92,8 +107,9 @@ std::vector<typed_handler> replica_core::peer_handlers() {
 }
 
 void replica_core::handle_status(message::SyncStatus::Reader status, const sender& from) {
-  // An empty status has no incarnation. It gets no answer, or two loading replicas would answer
-  // each other forever.
+  // While the store is opening, answer with an empty status. It tells the peer that this replica is
+  // loading, and not cut off (work_gate.hpp). An empty status, which has no incarnation, is not
+  // answered itself, or two loading replicas would answer each other forever.
   if (phase_ == replica_phase::opening && status.getIncarnation() != 0)
     (void)self_.send_frame<message::SyncStatus>(
         {from.node, self_.key()}, {}, [](auto) {}, 20);
@@ -170,7 +186,8 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
       &open_->feed);
   for (const auto& key : open_->data->drain_unresolved_keys()) open_->lost_writes.on_conflict(key);
 
-  // The original of a copied directory may have counted since the copy was made.
+  // If the directory is a copy, the original may have acknowledged writes after the copy was made.
+  // The copy lacks those writes, so it must catch up like a new directory.
   if (auto& log = open_->data->log(); log.is_copied() && log.directory_id() != 0)
     log.mark_uninitialized();
 
@@ -225,13 +242,20 @@ void replica_core::rebuild_if_possible(message::SyncStatus::Reader status, const
 
 // -- Starting to serve
 
+/// The cases, by the state of the directory:
+/// - Initialized: serve now.
+/// - New, and a move has made this node a replica: initialize it once the entries of the previous
+///   replicas are here.
+/// - New, and a peer has data: initialize it once this replica has caught up.
+/// - New, and no peer has data: initialize it once all peers have answered, unless the partition is
+///   known to have had data, which would then silently be lost.
 bool replica_core::try_start_serving(const peer_table::summary& peers) {
   const auto& log = open_->data->log();
   // Wait for the mark "initialized", and for a snapshot that is only partly installed.
   if (bootstrapping_ || is_merging() || log.is_installing()) return false;
   if (role() != replica_role::replica) return false;
 
-  // A directory that has its mark may serve. All other cases first have to earn the mark.
+  // An initialized directory may serve. In all other cases, the mark must be written first.
   if (log.is_initialized()) {
     enter(replica_phase::serving);
     log_event(self_.node().name + " is serving requests for " + name_);
@@ -244,11 +268,11 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
     return false;
   }
 
-  // After a restore of all directories, no replica is initialized, although the logs have data.
-  // In a forced recovery, the operator has accepted that the survivors may have none.
+  // Decide whether data is missing that the partition once had. There are two exceptions. In a
+  // forced recovery, the operator has accepted that the survivors may have no data. And a directory
+  // that has entries, or has served before, is not new: it was restored from a backup, or a power
+  // failure has taken its entries.
   const bool is_recovered = group_.assignment.recoveries > 0 && !group_.assignment.is_bootstrapped;
-  // A directory that has served before is not missing, even if a power
-  // failure has taken all entries.
   const bool is_new = !log.was_initialized() && log.last_index().is_none();
   const bool lacks_data = group_.existing && !is_recovered && is_new;
 
@@ -263,7 +287,8 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
 void replica_core::bootstrap() {
   const auto& node = self_.node();
   if (open_->data->records().applied().empty()) {
-    // One event covers all partitions that have the same replicas.
+    // A new cluster would log this event for every partition on every node. Only the first replica
+    // reports it, and only for the first partition, or the first few if their replicas differ.
     const bool is_spread = group_.replicas().size() < node.nodes().size();
     const auto reporting_partitions = is_spread ? node.nodes().size() : 1;
     const bool reports =
@@ -280,6 +305,7 @@ void replica_core::bootstrap() {
   initialize();
 }
 
+/// Writes the mark "initialized". try_start_serving() succeeds once the mark is durable.
 void replica_core::initialize() {
   bootstrapping_ = true;
   open_->data->log().mark_initialized(self_.node().id, [this] {
@@ -332,6 +358,8 @@ void replica_core::on_assignment_changed(const assignment& previous) {
 
 // -- Heartbeats
 
+/// Runs one heartbeat, and starts the timer for the next. Also called ahead of the timer, when
+/// the assignment changes or an idle partition becomes active.
 void replica_core::tick() {
   // An early tick supersedes the timer of the previous one, which then finds another number.
   const auto number = ++tick_count_;
@@ -368,9 +396,12 @@ void replica_core::tick() {
               });
 }
 
-/// Counts heartbeats instead of time, so that a busy event loop is not held against the disk. A
-/// saturated disk is not stalled either, as long as the wait resembles its recent syncs. A full
-/// disk counts as stalled, because the peers stop sending their entries.
+/// Decides whether the disk is stalled, and keeps the result in `missed_vector_`, which
+/// is_disk_degraded() reports. The disk is stalled in three cases:
+/// - It is full, because the peers then stop sending their entries.
+/// - A write has waited too long, and much longer than the recent syncs took. The wait is counted
+///   in heartbeats instead of time, so that a busy event loop is not held against the disk.
+/// - The syncs themselves take too long.
 ///
 /// The node's clients write through a peer meanwhile. They return only once this replica has caught
 /// up, because they would otherwise read values that are older than their own writes.
@@ -384,7 +415,8 @@ void replica_core::track_disk_stall() {
   write_mark_ = writing;
 
   const bool is_full = open_->data->log().is_full();
-  // The log may be idle only because other partitions have used up the memory for writes.
+  // A healthy, idle log needs no check. But a log that has no memory for a write is not idle by
+  // choice: the writes of other partitions may be waiting for the same disk.
   if (!writing && !is_full && !missed_vector_ &&
       open_->backlog.admits_write(group_.limits.snapshot_chunk_bytes))
     return;
@@ -409,8 +441,11 @@ void replica_core::track_disk_stall() {
     if (peers.is_reachable(each)) missed_vector_->merge(each.durable_vector);
 }
 
-/// A replica serves before it has caught up, so that a node is available without its peers. Such a
-/// node also becomes ready, but only after the peers have had time to connect.
+/// Decides whether the status reports this replica as caught up.
+///
+/// A replica serves before it has caught up, so that a node is available without its peers. A
+/// replica that hears no peer also counts as caught up, but only after the peers have had time to
+/// connect.
 void replica_core::track_catch_up() {
   const auto& peers = open_->replication.peers();
   const auto summary = peers.summarize();
@@ -480,9 +515,10 @@ void replica_core::report_disk_and_metrics() {
   if (disk_full_) open_->compactor.snapshot_if_fits();
 }
 
-/// Reports progress to the owning actor. Sends a heartbeat first if the event ends quiescence.
-/// While a flush is scheduled, the flush reports the progress: entries then leave before replies,
-/// and the disks work while the replies are written to the clients' sockets.
+/// Reports progress to the owning actor. If the event ends quiescence, a heartbeat does that.
+///
+/// While a flush is scheduled, the report is left to the flush. The new entries then leave before
+/// the replies do, so the disks work while the replies are written to the clients' sockets.
 void replica_core::notify() {
   const bool leaves_quiescence = quiescent_ && !(is_serving() && open_->replication.is_quiescent());
   if (leaves_quiescence)
@@ -565,6 +601,7 @@ void replica_core::write_snapshot() {
   snapshotting_ = compactor.has_work(open_->replication.take_snapshot_turn(compactor.wants_turn()));
   if (!snapshotting_) return;
 
+  // Append a chunk unless the disk is busy or full, and choose the pause before the next call.
   std::chrono::duration<double> pause{1};
   const auto& log = open_->data->log().changes();
   const bool is_disk_busy = !open_->backlog.has_room(group_.limits.snapshot_chunk_bytes) ||
@@ -604,7 +641,8 @@ void replica_core::run_export_step(const export_snapshot& request) {
 // -- Status and shutdown
 
 replica_facts replica_core::collect_facts(const routing_facts& routing) const {
-  // An empty replica without peers begins at once, unless the partition has had data.
+  // A replica without peers initializes an empty directory at once, unless the partition has had
+  // data. If the directory stays uninitialized, the only copy of that data is therefore lost.
   const bool stays_empty = open_ && !open_->data->log().is_initialized() &&
                            time_in_phase() >= election_grace(self_.node().timing);
   replica_facts facts{.node = self_.node().id,
@@ -627,7 +665,8 @@ replica_facts replica_core::collect_facts(const routing_facts& routing) const {
   facts.is_left_behind = open_->data->log().changes().is_full() && routing.write_quorum > 1 &&
                          with_room >= routing.write_quorum;
 
-  // Only a replica that serves has a current copy of the marker of a backup or a restore.
+  // A backup or a restore can block the partition through a special record, the marker. Only a
+  // replica that serves has a current copy of that record.
   if (facts.phase == replica_phase::serving && facts.role == replica_role::replica)
     facts.marker = marker_cause(open_->data->records().get(restore_marker_key).value);
   return facts;
@@ -691,7 +730,8 @@ void replica_core::stop() {
   self_.after(drain_min(), [this] { notify(); });
 }
 
-/// Returns a time that exceeds the round trip for which the timing profile is made.
+/// Returns how long a stopping replica stays at least, so that its peers hear of the stop. Two
+/// heartbeats exceed the round trip for which the timing profile is made.
 duration replica_core::drain_min() const {
   return std::min<duration>(2 * self_.node().timing.heartbeat, drain_max);
 }

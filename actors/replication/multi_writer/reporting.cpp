@@ -1,3 +1,7 @@
+// The status has fields that were made for a totally ordered log, such as the applied index and the
+// commit index. A multi-writer partition has no such order, so these fields report counts of
+// entries, which are computed from version vectors. The *lag* of a peer is what this replica has
+// applied and the peer has not stored yet.
 #include "actors/replication/multi_writer/reporting.hpp"
 
 #include "runtime/node/telemetry/telemetry.hpp"

@@ -17,7 +17,8 @@ void conflict_audit::add_entry(const crdt::entry& next) {
     const std::string key{change.key};
     if (records_.get(key).form == crdt::record_form::siblings) suspects_.insert(key);
 
-    // A followed record is a suspect if this write was not built on the write before it.
+    // The audit already follows this record. The record is a suspect if this write was not built on
+    // the previous one: it has read another version, or has not seen the previous write at all.
     const last_write current{next.id, effects.back().kind == crdt::change_kind::put};
     if (const auto found = last_writes_.find(key); found != last_writes_.end()) {
       const auto previous = std::exchange(found->second, current).id;

@@ -1,3 +1,12 @@
+// The history collects writes and siblings (add_write(), add_sibling()) until decide() can judge
+// the oldest of them. The end of the file encodes the history for the tracker's checkpoint.
+//
+// Terms:
+// - A *dot* identifies a write. The *context* of a write covers the writes that it had seen.
+// - The *base* of a write is the version that its handler read.
+// - The *lineage* is the winner, its base, the base of that base, and so on.
+// - *Siblings* are concurrent versions that a record holds side by side.
+// - A *path* names one field of a record. The empty path stands for the whole record.
 #include "actors/replication/multi_writer/conflicts/conflict_history.hpp"
 
 #include "actors/replication/multi_writer/requests/request_metadata.hpp"
@@ -50,6 +59,8 @@ void conflict_history::add_sibling(const crdt::dot& id, crdt::hlc_timestamp time
     if (each != id && std::ranges::count(concurrent, each) == 0) push_bounded(concurrent, each);
 }
 
+/// Without a gap, find_lost_writes() decides. With a gap, only the known part of the winner's
+/// lineage can be traced, and a write is lost only if it cannot belong to the unknown part.
 conflict_history::decision conflict_history::decide(const crdt::version_vector& stable_vector,
                                                     std::optional<crdt::dot> winner) {
   sort_and_deduplicate();
@@ -113,9 +124,12 @@ conflict_history::lineage conflict_history::trace_lineage(std::size_t count,
 }
 
 /// Returns true if the write `id` may belong to the unknown part of the winner's lineage, or may
-/// have been deleted there. Such a write must not be reported as lost. Any of three facts rules
-/// this out: the oldest known ancestor had not seen the write, no unknown write has seen the write,
-/// or the write was observed to be concurrent with the newest unknown ancestor.
+/// have been deleted there. Such a write must not be reported as lost.
+///
+/// Any of three facts rules this out:
+/// - The oldest known ancestor of the winner had not seen the write.
+/// - No unknown write has seen the write.
+/// - The write was observed to be concurrent with the newest unknown ancestor.
 bool conflict_history::may_precede(const crdt::dot& id, const lineage& known) const {
   if (known.oldest != nullptr && !known.oldest->context.covers(id)) return false;
   if (known.unknown_base.none() || id == known.unknown_base) return true;
@@ -129,18 +143,20 @@ bool conflict_history::may_precede(const crdt::dot& id, const lineage& known) co
 std::vector<lost_write> conflict_history::find_lost_despite_gap(std::size_t count,
                                                                 const lineage& known) const {
   if (count == 0) return {};
-  // A field has no base to follow, so only writes that no unknown write has seen can be decided.
+  // Start with the lost writes of single fields. A field has no base to follow across the gap, so
+  // such a write is certainly lost only if no unknown write has seen it.
   auto lost = find_lost_writes(writes_, count);
   std::erase_if(lost, [&](const lost_write& each) {
     return writes_[each.index].path.empty() || gap_.covers(writes_[each.index].id);
   });
 
   // A write of the whole record is lost if it is certainly outside the winner's lineage.
+  const auto unknown_winner = writes_.size();  // See to_requests().
   for (std::size_t i = 0; i < count; ++i) {
     const auto& write = writes_[i];
     const bool writes_record = write.path.empty() && write.kind != crdt::change_kind::clear;
     if (writes_record && !known.contains[i] && !may_precede(write.id, known))
-      lost.push_back({i, writes_.size()});
+      lost.push_back({.index = i, .overwritten_by = unknown_winner});
   }
   return lost;
 }

@@ -1,3 +1,11 @@
+// A conflict is decided in three steps:
+//
+// 1. count_stable() finds the prefix of the writes that no later write can affect.
+// 2. find_lost_writes() splits that prefix by field.
+// 3. resolve_conflict() picks the winner of one field, marks its lineage, and reports the rest.
+//
+// The functions refer to writes by their indexes in the sorted list. An *origin* is one writer,
+// which numbers its entries consecutively. *Siblings* are writes of which none has seen another.
 #include "actors/replication/multi_writer/conflicts/conflict_resolution.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -137,8 +145,11 @@ std::optional<std::size_t> last_concurrent_write(const std::vector<concurrent_wr
   return found;
 }
 
-/// Returns the indexes of the writes whose paths overlap `path`, in ascending order. One write can
-/// have thousands of paths, so only the two paths that contain others are compared with all.
+/// Returns the indexes of the writes whose paths overlap `path`, in ascending order.
+///
+/// One write can have thousands of paths, so comparing all pairs would be too slow. Only two paths
+/// contain others: the empty path (the whole record) and `lww_cell_id`. These two are compared with
+/// all paths, and any other path only with these two and with itself.
 index_list writes_overlapping(std::string_view path,
                               const std::map<std::string_view, index_list>& by_path) {
   index_list found;
@@ -198,6 +209,7 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
 
   // The winner is the newest sibling, except that any put beats a concurrent delete.
   const auto siblings = before.siblings();
+  // If no sibling is left, fall back on the newest write.
   std::size_t winner = count - 1;
   if (!siblings.empty())
     winner = *std::ranges::max_element(siblings, [&](std::size_t a, std::size_t b) {
@@ -205,6 +217,7 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
       return is_newer(writes[b], writes[a]);
     });
 
+  // Collect the writes on which the winner was built, in the order of time.
   const auto in_lineage = lineage_of(writes, count, before, winner);
   const auto erasers = erases_in_lineage(writes, in_lineage);
   index_list lineage;

@@ -1,3 +1,17 @@
+// A *pass* goes through all quarantined logs that have no outcome yet:
+//
+// 1. tick() lists the logs.
+// 2. read_segment() reads one segment of the first log.
+// 3. resume() applies the segment's batches, journals the losses, and goes back to step 2.
+// 4. After the last segment, finish_log() judges the log, and conclude() records the outcome.
+// 5. read_next_log() goes back to step 2 with the next log.
+//
+// Files are accessed on the executor. All callbacks run in the replica's actor. The phases are:
+// - unread: a pass is due.
+// - reading: a pass is running.
+// - waiting: some entries lacked a dependency. The *final pass* follows once this replica has all
+//   entries of its peers. An entry that still cannot be applied then is lost.
+// - finished: nothing is left to do until the next start.
 #include "actors/replication/multi_writer/conflicts/log_salvage.hpp"
 
 #include "actors/replication/multi_writer/requests/request_metadata.hpp"
@@ -101,6 +115,7 @@ void log_salvage::tick() {
       });
 }
 
+/// Starts on the first log of `logs_`, or ends the pass if none is left.
 void log_salvage::read_next_log() {
   if (logs_.empty()) {
     phase_ = after_pass_;
@@ -121,6 +136,7 @@ bool log_salvage::has_all_peer_entries() const {
   });
 }
 
+/// Reads segment number `file` of the current log on the executor, and continues with resume().
 void log_salvage::read_segment(std::size_t file) {
   self_.run_on_lane(
       lane::bulk,
@@ -172,6 +188,7 @@ void log_salvage::resume(std::size_t file) {
   });
 }
 
+/// Applies `batch` to the store, and counts its entries as recovered or unrecovered.
 void log_salvage::salvage_batch(const entry_bytes& batch) {
   const auto before = store_.records().applied();
   std::vector<crdt::conflict> conflicts;
@@ -193,7 +210,8 @@ void log_salvage::salvage_batch(const entry_bytes& batch) {
   });
 }
 
-/// Ends the pass over one log. Before the final pass, a peer may still supply the missing entries.
+/// Ends the pass over one log. If something is missing and this is not the final pass, the log
+/// stays unexamined, because a peer may still supply it. Otherwise the outcome is recorded.
 void log_salvage::finish_log() {
   const auto& applied = store_.records().applied();
   const bool is_replaced = unrecovered_count_ == 0 && applied.covers(snapshot_vector_);

@@ -1,3 +1,15 @@
+// The sections follow the stages of a conflict:
+//
+// 1. Conflicts. track() notes a record as unresolved, and tick() drives all further steps.
+// 2. Scanning. start_scan(), resume_scan() and finish_scan() read the log, a portion at a time.
+// 3. Deciding and journaling. decide_conflicts() names the lost requests, which go to the journal.
+// 4. Files. The *conflict list* holds the resolved vector and the records with the most conflicts.
+//    The *checkpoint* holds the undecided histories.
+//
+// Three version vectors matter. The *stable* vector covers the entries that every replica has. The
+// *resolved* vector covers those whose losses are in the journal. The *compacted* vector covers
+// those that the local log no longer holds. An entry that is compacted before a scan has read it
+// leaves a *gap* in a history, and the journal may then omit a loss (report_incomplete()).
 #include "actors/replication/multi_writer/conflicts/lost_write_tracker.hpp"
 
 #include <understudy/record.hpp>
@@ -92,8 +104,9 @@ lost_write_tracker::unresolved_conflict* lost_write_tracker::track(const std::st
     return nullptr;
   }
 
-  // Choose where the search for the record's writes begins. Stable writes can be skipped, because a
-  // new write is not concurrent with them.
+  // Choose where the search for the record's writes begins. Normally, the stable writes can be
+  // skipped, because a new write is not concurrent with them. The whole log is searched if the
+  // caller asks for that, or if writes that are not stable yet have already been compacted.
   const auto [position, added] = unresolved_.try_emplace(key);
   auto& conflict = position->second;
   const auto& directory = store_.log().directory();
@@ -241,6 +254,8 @@ void lost_write_tracker::start_scan() {
   resume_scan();
 }
 
+/// Reads the next portion of the log, and calls itself from the callback until the scan is
+/// complete.
 void lost_write_tracker::resume_scan() {
   if (scan_->next > scan_->last) {
     finish_scan();
@@ -319,8 +334,9 @@ void lost_write_tracker::finish_scan() {
   if (scan.audit && store_.log().directory().last_installed() <= scan.last) audit_from_ = {};
   if (scan.audit) {
     if (scan.audit->is_incomplete()) report_incomplete("some");
-    // The suspects need a scan of their own, which may start at once.
-    for (const auto& key : scan.audit->finish()) (void)track(key, true);
+    // The scan has not collected the writes of the audit's suspects. Track them, and forget when
+    // and what was scanned last, so that the next tick starts a scan for them.
+    for (const auto& key : scan.audit->finish()) (void)track(key, /*from_log_start=*/true);
     scanned_stable_ = {};
     scanned_applied_ = {};
     next_scan_at_ = {};
@@ -336,6 +352,8 @@ void lost_write_tracker::finish_scan() {
 
 // -- deciding and journaling
 
+/// Decides each conflict that the finished scan has covered, and queues the lost requests of this
+/// node in `unjournaled_`. `scanned_to` is the last log record of the scan.
 void lost_write_tracker::decide_conflicts(log_index scanned_to) {
   std::map<loss_key, loss> losses;  // A request that lost several records is one loss.
   std::size_t history_bytes = 0;
@@ -425,7 +443,7 @@ void lost_write_tracker::journal(std::vector<loss> lost, journal_callback callba
 /// Writes `unjournaled_` to the loss journal. Only one write runs at a time.
 void lost_write_tracker::journal_decided_losses() {
   if (unjournaled_.empty() || self_.now() < next_journal_at_) return;
-  next_journal_at_ = time_point::max();
+  next_journal_at_ = time_point::max();  // Blocks further writes until the callback has run.
   journal(unjournaled_, [this, count = std::ssize(unjournaled_)](bool written) {
     if (written) unjournaled_.erase(unjournaled_.begin(), unjournaled_.begin() + count);
     next_journal_at_ = self_.now() + (written ? duration{0} : write_retry_interval);
@@ -434,6 +452,7 @@ void lost_write_tracker::journal_decided_losses() {
 
 // -- files
 
+/// Rewrites the conflict list if it has changed, at most once per `list_write_interval`.
 void lost_write_tracker::save_conflict_list() {
   // A newer resolved vector alone is saved only after a compaction, so an idle disk stays idle.
   const bool vector_is_due = !lacks_undecided_entries_ &&
@@ -442,7 +461,7 @@ void lost_write_tracker::save_conflict_list() {
 
   // The list shows the operator the records with the most conflicts, and lets a restart skip the
   // writes that are decided.
-  list_ = {false, self_.now() + list_write_interval};
+  list_ = {.dirty = false, .not_before = self_.now() + list_write_interval};
   listed_vector_ = resolved_vector_;
   conflict_list list{unresolved_.size(), conflicts_.top_records([this](const std::string& key) {
                        return unresolved_.contains(key);
@@ -468,6 +487,8 @@ void lost_write_tracker::load_checkpoint() {
       });
 }
 
+/// Adds the histories of a checkpoint to `unresolved_`. The reader `in` consumes `bytes`, so
+/// `bytes` is always the part of the file that has not been read yet.
 void lost_write_tracker::restore_checkpoint(std::string_view bytes) {
   checkpoint_.dirty = true;
 
@@ -499,6 +520,7 @@ void lost_write_tracker::restore_checkpoint(std::string_view bytes) {
   }
 }
 
+/// Rewrites the checkpoint if it is dirty, or deletes it if no conflict is left.
 void lost_write_tracker::save_checkpoint() {
   if (!checkpoint_.dirty || self_.now() < checkpoint_.not_before) return;
   checkpoint_.dirty = false;

@@ -1,3 +1,21 @@
+// The sections of this file are:
+//
+// 1. Heartbeats. tick() records the local state, send_status() tells it to a peer, and
+//    handle_status() reacts to the status of a peer.
+// 2. Rounds, which ask all peers for a status at once.
+// 3. Missing entries, which this replica requests from a peer that has them.
+// 4. Receiving entries, and acknowledging them once they are durable.
+// 5. Sending local entries.
+//
+// One message, SyncStatus, serves as heartbeat, query, answer and acknowledgement. It may be lost,
+// so a replica repeats its status until the peer has acknowledged a heartbeat that carries it.
+//
+// Terms:
+// - An *origin* is one writer, which numbers its entries consecutively. A *vector* holds the last
+//   entry number of each origin.
+// - An *incarnation* is one run of a replica, from its start to its stop or crash.
+// - To *relay* is to send the entries of another origin.
+// - To *linger* is to hold small batches back for a moment, so that they share a frame.
 #include "actors/replication/multi_writer/log_exchange/anti_entropy.hpp"
 
 #include "messages/text.hpp"
@@ -85,7 +103,8 @@ bool anti_entropy::may_start_work() {
 }
 
 bool anti_entropy::take_snapshot_turn(bool is_wanted) {
-  // Draw a ticket above all known ones, or give the ticket back.
+  // As in a bakery, the lowest ticket goes first, and 0 means no ticket. Draw a ticket above all
+  // known ones, or give the ticket back.
   const bool has_ticket = snapshot_ticket_ != 0;
   if (is_wanted != has_ticket) {
     std::uint64_t highest = 0;
@@ -95,7 +114,8 @@ bool anti_entropy::take_snapshot_turn(bool is_wanted) {
     status_changed_heartbeat_ = ticket_heartbeat_;
   }
 
-  // A peer that has seen this ticket can only draw a higher one.
+  // A peer may be ahead if it has a lower ticket. So may a peer that has not seen this ticket yet,
+  // because it can still draw a lower one. The node id breaks ties.
   const auto may_be_ahead = [this](const peer_state& each) {
     const bool is_lower =
         std::pair{each.snapshot_ticket, each.id} < std::pair{snapshot_ticket_, self_.node().id};
@@ -135,6 +155,7 @@ void anti_entropy::tick() {
   }
 }
 
+/// Adds the log's current state to the history of heartbeats, and updates the stable vector.
 void anti_entropy::record_heartbeat() {
   const auto& log = store_.log();
   const auto* previous = history_.find(history_.number());
@@ -148,6 +169,7 @@ void anti_entropy::record_heartbeat() {
   if (auto stable = peers_.compute_stable_vector()) stable_vector_ = std::move(*stable);
 }
 
+/// Returns true if nothing has happened for a while, and no replica lacks anything.
 bool anti_entropy::can_quiesce() const {
   if (history_.number() - last_active_heartbeat_ < quiesce_after_heartbeats) return false;
   if (group_.assignment.step == move_step::switching) return false;
@@ -198,6 +220,7 @@ void anti_entropy::announce(bool& flag, bool value) {
   for (auto& each : channels_) send_status(each);
 }
 
+/// Sends the peer a SyncStatus, and notes in `to` what the peer has been told.
 void anti_entropy::send_status(channel& to) {
   const auto& remote = to.remote;
   const auto& log = store_.log();
@@ -327,8 +350,8 @@ void anti_entropy::handle_status(message::SyncStatus::Reader status, const sende
   source.entries.send_relayed();
 }
 
-/// Requests wait while the replicas follow different versions, so the node fetches the view at
-/// once.
+/// Makes this node fetch the cluster view at once if the peer follows a newer assignment. Requests
+/// wait while the replicas follow different assignments, so a delay would be felt by clients.
 void anti_entropy::check_for_newer_view(message::SyncStatus::Reader status, node_id from) {
   if (status.getAssignmentVersion() <= group_.assignment.version ||
       self_.now() < next_view_request_at_)
@@ -337,7 +360,9 @@ void anti_entropy::check_for_newer_view(message::SyncStatus::Reader status, node
   post(self_.node().registry->find(view_agent_key()), newer_view_seen{from});
 }
 
-/// Detects a rollback of this replica's memory, such as a restored virtual machine snapshot.
+/// Detects a rollback of this replica's memory, such as a restored virtual machine snapshot. The
+/// sign is a peer that has more entries of this replica's origin than the replica itself. New
+/// entries would then reuse the numbers of old ones, so the replica takes a new origin.
 void anti_entropy::check_own_origin(const peer_state& remote) {
   const auto origin = store_.origin();
   if (origin.none() || remote.durable_vector[origin] <= store_.records().applied()[origin]) return;
@@ -349,10 +374,13 @@ void anti_entropy::check_own_origin(const peer_state& remote) {
   for (auto& each : channels_) each.entries.rewind();
 }
 
-/// A retiring replica may have the only copy of some entries, and is never initialized again.
-///
-/// So may an uninitialized replica. If a and b were restored from copies and have compacted their
-/// logs, each waits for the other's entries. They first fetch what the initialized replicas have.
+/// Normally, only an initialized replica provides snapshots. There are two exceptions, because each
+/// may have the only copy of some entries:
+/// - A retiring replica, which is never initialized again.
+/// - An uninitialized replica that has fetched what the reachable initialized replicas have.
+/// Suppose
+///   that nodes a and b were restored from copies and have compacted their logs. Each needs the
+///   other's entries to become initialized, so without this exception both would wait forever.
 bool anti_entropy::may_provide_snapshots() const {
   if (store_.log().is_initialized() || peers_.local_role() == replica_role::retiring) return true;
   const auto is_merged = [this](const peer_state& each) {
@@ -364,9 +392,12 @@ bool anti_entropy::may_provide_snapshots() const {
          std::ranges::all_of(peers_.all(), is_merged);
 }
 
-/// Offers a snapshot only after this replica has applied the peer's entries. An old copy of a disk
-/// may hold counter increments that were reset here long ago, and merging a snapshot first would
-/// count these increments again. The wait is bounded, because the peer may have compacted its log.
+/// Returns true if the peer needs a snapshot, and may fetch one now.
+///
+/// The peer may run on an old copy of its disk, with counter increments that were reset here long
+/// ago. If it merged a snapshot first, these increments would count again. The offer therefore
+/// waits until this replica has applied the peer's entries. The wait ends after
+/// `offer_timeout_heartbeats`, because the peer may have compacted those entries.
 bool anti_entropy::should_offer_snapshot(const channel& to) const {
   // The vector of a silent peer is outdated, and its requests for chunks would not arrive.
   if (!to.entries.needs_snapshot() || !peers_.is_reachable(to.remote) || !may_provide_snapshots())
@@ -424,7 +455,8 @@ bool anti_entropy::has_orphaned_entries(const peer_state& remote) const {
   });
 }
 
-/// Polls the sockets once before asking, because the entries have usually arrived on another link.
+/// Asks `source` for the entries that this replica wants from it. The entries have usually arrived
+/// on the link from their origin already, so the request first waits for one poll of the sockets.
 void anti_entropy::request_missing_entries(channel& source) {
   if (store_.records().applied().covers(source.wanted) || source.request_scheduled) return;
   source.request_scheduled = true;
@@ -528,8 +560,9 @@ void anti_entropy::flush() {
   }
   send_local_entries();
 
-  // The acknowledgement of a local entry covers all earlier records of the log. Without a new local
-  // entry at the awaited position, a status must carry the request.
+  // A client waits for the log up to `awaited`. If a new local entry stands at that position, its
+  // frame carries the request for an acknowledgement, which covers all earlier records too.
+  // Otherwise, as for a read of a peer's entry, a status must carry the request.
   const auto& directory = store_.log().directory();
   const bool carried = wrote && urgency_.awaited >= directory.first() &&
                        directory.at(urgency_.awaited).last_dot() == newest;

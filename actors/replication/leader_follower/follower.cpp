@@ -159,7 +159,8 @@ bool follow(follower_actor* self, const sender& leader) {
     // Reject the message with the current epoch, which makes the sender step down. Echo round 0
     // instead of the sender's round. The same node may lead the current epoch too, and would take
     // an old, high round for the confirmation of a round that it has not sent yet.
-    log_appender::send_rejection(self, leader.node, self->log().last_index().next(), 0, false);
+    log_appender::send_rejection(self, leader.node, self->log().last_index().next(), /*round=*/0,
+                                 /*disk_full=*/false);
     return false;
   }
 
@@ -247,7 +248,8 @@ void append_or_reject(follower_actor* self, const log_appender::append_request& 
   // The logs differ at the previous entry. The hint tells the leader where to try next.
   if (!verdict.accepted) {
     track_catch_up(self, request.commit);
-    return log_appender::send_rejection(self, leader, verdict.hint, request.round, false);
+    return log_appender::send_rejection(self, leader, verdict.hint, request.round,
+                                        /*disk_full=*/false);
   }
 
   // The logs match up to the previous entry, so the new entries continue the local log.

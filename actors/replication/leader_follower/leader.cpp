@@ -370,7 +370,7 @@ void schedule_heartbeat(leader_actor* self, time_point grace_end = {}) {
 
     // An idle group stops its heartbeats. start_heartbeats() resumes them.
     if (self->state.quiescence.try_quiesce()) return;
-    replicator::broadcast_heartbeat(self, true);
+    replicator::broadcast_heartbeat(self, /*probe_inflight=*/true);
     replicator::send_missing_entries(self);
     schedule_heartbeat(self, grace_end);
   });

@@ -206,7 +206,7 @@ void commit_pipeline::start_read_round() {
   const bool is_news = commit != announced_commit_;
   announced_commit_ = commit;
   const auto round_min = is_news ? 0 : self_->state.rounds.confirmed();
-  replicator::broadcast_heartbeat(self_, false, round_min);
+  replicator::broadcast_heartbeat(self_, /*probe_inflight=*/false, round_min);
 
   // If one of the chosen followers stalls, the skipped ones must step in.
   const auto is_skipped = [&](const auto& each) { return each.contact.round() < round_min; };

@@ -10,8 +10,11 @@ namespace understudy::raft::log_appender {
 
 namespace {
 
-/// Adds the replica's backlog, recovery state and lease grant to `reply`. A replica that may have
-/// forgotten votes requests readmission only after those votes have expired at every candidate.
+/// Adds the replica's backlog, recovery state and lease grant to `reply`.
+///
+/// A replica that has lost data does not count toward quorums until the leader admits it again
+/// (recovery_state.hpp). If it may have forgotten its votes, it asks for that only after two
+/// election timeouts. By then, no candidate counts a vote from before the loss any longer.
 void fill_replica_state(follower_actor* self, message::AppendReply::Builder reply) {
   const auto& recovery = self->store().recovery;
   const duration vote_expiry = 2 * self->node().timing.election_timeout_min;
@@ -47,7 +50,7 @@ bool prepare_truncation(follower_actor* self, log_index first_new) {
         if (self->leader().is_none()) return;
         // If the journal had no room, the leader is told that the disk is full.
         const auto from = std::min(first_new, self->log().last_index().next());
-        send_rejection(self, self->leader(), from, s.round, !journaled);
+        send_rejection(self, self->leader(), from, s.round, /*disk_full=*/!journaled);
       });
 }
 
@@ -63,9 +66,12 @@ void report_conf_change_reverted(follower_actor* self) {
 
 std::optional<append_request> read_request(message::AppendRequest::Reader request,
                                            const frame& from) {
-  append_request parsed{{request.getPreviousIndex()}, {request.getPreviousEpoch()},
-                        {request.getCommit()},        request.getRound(),
-                        request.getQuiesce(),         {}};
+  append_request parsed{.previous = {request.getPreviousIndex()},
+                        .previous_epoch = {request.getPreviousEpoch()},
+                        .commit = {request.getCommit()},
+                        .round = request.getRound(),
+                        .quiesce = request.getQuiesce(),
+                        .entries = {}};
 
   // The entries must continue the previous entry without a gap, and their epochs must not fall.
   auto expected = parsed.previous.next();

@@ -14,12 +14,15 @@ append_verdict match_previous(const change_log& log, log_index previous,
   auto local_epoch = log.epoch_at(previous);
   if (local_epoch && *local_epoch == previous_epoch) return {true, {}};
 
-  // A compacted entry was committed, and is not of a newer epoch than the last compacted entry.
+  // The local entry was compacted, so its epoch is unknown. But epochs never decrease along a log.
+  // If the leader's entry has a newer epoch than the last compacted one, the two entries must
+  // differ, although the local one was committed.
   if (!local_epoch && previous_epoch > *log.epoch_at(log.first_index().previous()))
-    return {false, log.first_index(), true};
+    return {.accepted = false, .hint = log.first_index(), .diverged = true};
 
-  // Skip back over the whole conflicting epoch in one step. Stop at the commit index, unless the
-  // conflict is in the committed entries.
+  // The entries conflict. Find the first local entry of the conflicting epoch, so that the leader
+  // skips the whole epoch in one step. Normally the search stops at the commit index, up to which
+  // the logs must match. If the conflict is at or below that index, it goes further back.
   const bool diverged = local_epoch && previous <= commit;
   const auto floor = diverged ? log_index{} : commit;
   const auto lowest = std::max(floor, log.first_index());

@@ -1,3 +1,15 @@
+// The file has three parts:
+// 1. Sending. send_missing_entries() and broadcast_heartbeat() encode each request once, and share
+//    it among all followers at the same position. Entries that are no longer cached are first read
+//    from disk.
+// 2. Replies. handle_append_reply() records the follower's disk, its round and its position.
+// 3. Quorums. The commit index, the confirmed round and the lease are each the highest value that a
+//    majority has reached (quorum_value()).
+//
+// A *round* is the number of a heartbeat broadcast, which replies echo. A *witness* is a voter that
+// stores no records. A *move* adds or removes a replica, and copies the data within the node's
+// *budget* of bytes per second. A follower that has lost data is *recovering*, and does not count
+// toward quorums until the leader *admits* it again (recovery_state.hpp).
 #include "actors/replication/leader_follower/log/replicator.hpp"
 
 #include "actors/replication/leader_follower/log/commit_rules.hpp"
@@ -68,8 +80,8 @@ log_index witness_send_limit(leader_actor* self) {
 void fill_heartbeat(leader_actor* self, message::AppendRequest::Builder body) {
   rollback_detector::fill_positions(rollback_detector::positions_from_progress(*self), body);
   if (!self->state.is_moving) return;
-  // A removed voter counts until its removal is committed, because the next leader may lack that
-  // entry.
+  // During a move, tell the followers who votes. Keep listing a removed voter until its removal is
+  // committed, because the next leader may lack that entry, and would then count on the voter.
   const auto& latest = self->configuration();
   const auto& committed = self->store().configurations.at(self->store().commit);
   const auto& members = committed.voter_count() > latest.voter_count() ? committed : latest;
@@ -139,7 +151,8 @@ bool waits_for_budget(leader_actor* self, tracked_follower& peer) {
   if (budget == nullptr) return false;
   if (self->node().view()->are_moves_paused) return true;
 
-  // The follower keeps its turn, so that other partitions cannot put it off forever.
+  // Fix the follower's send time at the first wait. Other partitions keep using the budget, so
+  // asking anew each time could put the follower off forever.
   if (!peer.copy->next_send_at) peer.copy->next_send_at = budget->available_at();
   return *peer.copy->next_send_at > self->now() + self->node().timing.leader_heartbeat;
 }
@@ -239,7 +252,8 @@ progress_mark send_progress(leader_actor* self) {
     const bool has_window =
         progress.is_reading_log() || progress.can_send(self->group().limits.window_bytes);
     const bool is_held_back = each.disk.is_full() || budget_for(self, each) != nullptr;
-    // The mark changes with each send, and when another follower becomes the first that waits.
+    // The progress watch reports a stall if the returned number stays the same. It changes with
+    // each send, and when another follower becomes the first one that waits.
     if (lacks_entries && has_window && !is_held_back)
       return each.node.value + progress.sent_count();
   }
@@ -252,12 +266,13 @@ void broadcast_heartbeat(leader_actor* self, bool probe_inflight, std::uint64_t 
 
   // Encode separate heartbeats for witnesses and full replicas. A full replica that received the
   // witness flag would permanently turn into a witness.
+  // Each array is indexed by `follower.witness`.
   std::array<encoded_append, 2> in_order;
   std::array<encoded_append, 2> overtaking;
   const auto send = [self](const tracked_follower& to, log_index previous, bool overtakes,
                            encoded_append& shared) {
     if (shared.request.empty() || shared.previous != previous)
-      shared = encode_append(self, previous, {}, to, overtakes);
+      shared = encode_append(self, previous, /*entries=*/{}, to, overtakes);
     (void)self->node().send(to.node, shared.request);
   };
 
@@ -271,14 +286,14 @@ void broadcast_heartbeat(leader_actor* self, bool probe_inflight, std::uint64_t 
     // entries.
     const bool blocked = progress.inflight_bytes() > self->group().limits.append_bytes &&
                          progress.match() >= std::max(log_index{1}, first.previous());
-    if (blocked) send(follower, progress.match(), true, overtaking[follower.witness]);
+    if (blocked) send(follower, progress.match(), /*overtakes=*/true, overtaking[follower.witness]);
     if (blocked && !probe_inflight) continue;
 
     // A follower that needs compacted entries rejects this heartbeat. The rejection still counts as
     // contact.
     const auto previous =
         progress.next() < first ? self->log().last_index() : progress.next().previous();
-    send(follower, previous, false, in_order[follower.witness]);
+    send(follower, previous, /*overtakes=*/false, in_order[follower.witness]);
   }
 }
 
@@ -287,8 +302,10 @@ namespace {
 /// Records the state of the follower's disk from `reply`. Returns false if the reply was sent from
 /// a data directory that the follower has since lost.
 ///
-/// An earlier directory can return as a disk image. Unlike a late reply, it answers a heartbeat
-/// that was sent after the last reply of its successor.
+/// An unexpected disk id has two explanations. Either the follower has another directory now, which
+/// may be a restored image of an earlier one. Or the reply is a delayed one from the former
+/// directory. A delayed reply answers a round that was sent before the current directory's last
+/// reply.
 bool record_disk(leader_actor* self, tracked_follower& follower,
                  message::AppendReply::Reader reply) {
   follower_disk::report disk{reply.getDiskId(),     reply.getIncarnation(), reply.getDiskFull(),
@@ -308,7 +325,9 @@ bool record_disk(leader_actor* self, tracked_follower& follower,
     follower.contact.forget_round();
   } else if (disk.recovering && follower.disk.id() != 0 &&
              disk.incarnation != follower.disk.incarnation()) {
-    follower.progress.on_log_lost();  // A recovering replica does not notice a rollback itself.
+    // A recovering follower has restarted. It does not check its disk for a rollback, so it may
+    // have lost entries without getting a new disk id.
+    follower.progress.on_log_lost();
   }
   follower.disk.on_report(disk);
   return true;
@@ -406,6 +425,8 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   if (!record_disk(self, *follower, reply)) return reply_effect::none;
 
   // Even a rejection proves that the follower is alive and accepts this leader.
+  // Even a rejection proves that the follower is alive and accepts this leader. The second argument
+  // is the round in which the follower has agreed to quiesce, or 0 if it has not.
   follower->contact.on_reply(self->now(), reply.getQuiescent() ? reply.getRound() : 0);
   record_round(self, *follower, reply);
 

@@ -1,3 +1,11 @@
+// The role polls until it can decide:
+// 1. poll_members() asks the peers for their recovery states, once per heartbeat interval.
+// 2. After each reply, try_decide() asks bootstrap_poll what the replies allow.
+// 3. finish_bootstrap() stores the result, as a full member or as a recovering replica, and starts
+//    the follower role.
+//
+// The *assignment* is the cluster view's list of the group's replicas, and a *move* changes that
+// list.
 #include "actors/replication/leader_follower/membership/bootstrap.hpp"
 
 #include "actors/replication/leader_follower/election/vote_messages.hpp"
@@ -120,7 +128,8 @@ void join_existing_group(bootstrap_actor* self) {
   const auto assigned = self->group().assignment_or_all_nodes();
   const auto& node = self->node();
 
-  // A replica that a move has added is expected to be empty. Any other one has lost its disk.
+  // A replica that a move has added is expected to be empty. Any other one has lost its disk. The
+  // first version of an assignment is 1, so a later `since` means that a move has added the node.
   const bool was_added = assigned.since(node.id) != 1;
   const bool is_moving =
       rules::is_joining(assigned, node.id) || rules::is_retiring(assigned, node.id);

@@ -10,7 +10,8 @@ namespace {
 
 using bootstrap_action = bootstrap_step::action;
 
-/// Returns false if a move has added `node`, or if a forced recovery has replaced the members.
+/// Returns true if `node` has been a replica since the first version of the assignment, and no
+/// forced recovery has replaced the members.
 bool may_be_initial_member(const assignment& assigned, node_id node) {
   return assigned.involves(node) && assigned.since(node) == 1 && assigned.recoveries == 0;
 }
@@ -18,6 +19,7 @@ bool may_be_initial_member(const assignment& assigned, node_id node) {
 }  // namespace
 
 void bootstrap_poll::on_reply(node_id peer, std::uint64_t poll_id, recovery_state reported) {
+  // The first poll carries the local disk id, and the second one a random id. Drop other replies.
   if (poll_id != id() && poll_id != local_.disk_id) return;
 
   // Only a reply to the second poll that repeats the peer's earlier state confirms that state.

@@ -1,3 +1,14 @@
+// A membership change takes these steps:
+// 1. propose() calls process(), which checks the change with evaluate().
+// 2. If the number of voters changes, process() first starts a heartbeat round, and keeps the
+//    request in `pending_`. resume() calls process() again once enough voters have answered.
+// 3. process() appends the new configuration, and apply_configuration() updates the followers at
+//    once.
+// 4. on_commit() reports the change, and makes a removed leader step down.
+// 5. erase_removed_followers() later drops a follower that was removed.
+//
+// The *configuration* is the list of members in the log. The *assignment* is the list that the
+// cluster view wants, and a *move* leads from one to the other (move_rules.hpp).
 #include "actors/replication/leader_follower/membership/conf_change.hpp"
 
 #include "actors/replication/leader_follower/leader.hpp"
@@ -86,7 +97,8 @@ conf_change_decision conf_changer::process(conf_change_request request) {
   auto& s = self_->state;
   auto decision = evaluate(request);
 
-  // resume() calls this function again once the voters have answered the next round.
+  // Ask the voters to prove that they are alive. resume() calls this function again once they have
+  // answered the next heartbeat round.
   if (needs_confirmation(self_, request, decision)) {
     request.round = s.rounds.last_sent() + 1;
     request.deadline = self_->now() + 2 * self_->node().timing.election_timeout_min;
@@ -95,7 +107,8 @@ conf_change_decision conf_changer::process(conf_change_request request) {
     return decision;
   }
 
-  // The open batch has reserved the next index, so it goes first.
+  // Append the new configuration. The open batch of client requests has reserved the next log
+  // index, so it goes first.
   if (decision.verdict == conf_change_verdict::propose) {
     s.pipeline.propose_batch();
     entry_content content;
@@ -135,8 +148,9 @@ void conf_changer::apply_configuration() {
   auto& s = self_->state;
   const auto& current = self_->configuration();
 
-  // A new leader optimistically assumes that the existing followers are caught up and pipelines
-  // immediately. A member added later starts in probing mode.
+  // A new leader, which has no `epoch_start_index` yet, assumes that its followers have the whole
+  // log, and pipelines at once. For a member that is added later, it first probes where the logs
+  // match.
   const follower_progress initial{
       s.epoch_start_index.is_none() ? progress_state::replicating : progress_state::probing,
       self_->log().last_index().next()};

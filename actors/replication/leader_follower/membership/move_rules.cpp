@@ -21,8 +21,11 @@ std::optional<raft_move_step> next_addition(const assignment& target,
   return std::nullopt;
 }
 
-/// A disk rollback can bring back a member that the view has dropped. That member goes first: its
-/// replica no longer runs, so the group may have no quorum without the retiring nodes.
+/// Returns the next step that removes a member. The order is:
+/// 1. Members that the assignment does not mention, which a disk rollback has brought back. Their
+///    replicas no longer run, so the group may have no quorum once the retiring nodes are gone.
+/// 2. The retiring nodes other than the leader.
+/// 3. The leader, which must hand over first.
 std::optional<raft_move_step> next_removal(const assignment& target,
                                            const group_configuration& latest, node_id leader) {
   for (const auto node : latest.nodes())
@@ -48,8 +51,10 @@ std::optional<raft_move_step> next_correction(const assignment& target,
 
 raft_move_step next_move_step(const assignment& target, const group_configuration& latest,
                               const raft_move_context& context) {
-  // Without a move, only a group whose members differ from the assignment needs a step.
+  // If there is no move, but the members differ from the assignment, correct them.
   if (const auto step = next_correction(target, latest)) return *step;
+
+  // Act only in the step of a move that changes the members, and never on an outdated assignment.
   if (target.step != move_step::switching) return {};
   if (target.version < latest.assignment_version()) return {};
 
@@ -72,6 +77,7 @@ assignment without_removed_nodes(assignment target, const group_configuration& l
 
   // Iterate over a copy, because the loop erases from the list.
   for (const auto node : std::vector{target.replicas}) {
+    // Keep a full voter if witnesses would be the majority without it.
     const bool stores_and_votes = latest.is_voter(node) && !is_witness(node);
     const auto witnesses = std::ranges::count_if(target.replicas, is_witness);
     const bool is_needed = stores_and_votes && 2 * witnesses >= std::ssize(target.replicas);
@@ -93,6 +99,7 @@ bool is_retiring(const assignment& target, node_id node) {
 }
 
 std::vector<node_id> initial_replicas(const assignment& target) {
+  // An initial replica has been assigned since version 1.
   auto nodes = target.involved_nodes();
   std::erase_if(nodes,
                 [&](node_id node) { return target.is_bootstrapped || target.since(node) > 1; });

@@ -100,8 +100,8 @@ void advance(leader_actor* self) {
   const auto step = rules::next_move_step(rules::without_removed_nodes(*target, latest, is_removed),
                                           latest, {self->node().id, self->store().commit});
 
-  // Take the step, and describe it. Most steps come after the copy, so that is the default
-  // progress.
+  // Take the step, and describe it for the controller. Most steps follow the copy of the data, so
+  // the progress defaults to `copied_percent`.
   move_report report{.group = spec.service.name(),
                      .partition = spec.partition.index,
                      .assignment_version = target->version,
@@ -132,7 +132,8 @@ void advance(leader_actor* self) {
       break;
   }
 
-  // The controller knows nothing of a correction that is no move.
+  // Report only a move. A correction of the members is the leader's own idea, and the controller
+  // does not wait for it.
   if (target->is_moving()) report_move(self->node(), std::move(report));
 }
 

@@ -1,3 +1,15 @@
+// The path of a batch of reads:
+// 1. try_enqueue() adds it to `batches`.
+// 2. serve_ready() checks whether the local records are recent enough (is_ready()). If they are
+//    not, it asks the leader for its commit index, the *read index*, and runs again after the reply
+//    and after each apply.
+// 3. A batch that is ready waits in `ready` for its turn on the event loop, and serve_read()
+//    executes it.
+// Meanwhile, a timer forwards overdue batches to the leader, and rejects expired ones.
+//
+// A *local* read accepts records of any age. A *bounded* read names the greatest staleness that it
+// accepts, and is linearizable if that is 0. `as_of` is the local time before which all committed
+// writes are known to be applied here (staleness_bound.hpp).
 #include "actors/replication/leader_follower/reads/follower_reads.hpp"
 
 #include "actors/replication/replica/requests/client_messages.hpp"
@@ -113,8 +125,8 @@ std::vector<frame> execute_all(role_base* self, const Base& base, request_slice&
                      header, std::move(replies), self->group().limits.entry_bytes));
 }
 
-/// Returns the applied index, or none while a state loaded from a fuzzy snapshot is not yet
-/// consistent.
+/// Returns the applied index, or none while the records are not consistent. A snapshot is written
+/// while the records change, so records loaded from one are exact only from `consistent_index` on.
 log_index consistent_applied_index(role_base* self) {
   const auto& store = self->store();
   return store.applied >= store.consistent_index ? store.applied : log_index{};
@@ -233,7 +245,8 @@ void arm_timer(role_base* self, pending_reads& reads) {
 void redirect(role_base& self, const frame& msg, const sender& from, node_id leader) {
   const leader_notice notice{.leader = leader, .epoch = self.epoch()};
   redirect_batch(self, msg, from, notice);
-  // A proxy may have missed the end of this replica's leadership.
+  // A sender that is no member of the group is a proxy. It may have missed the end of this
+  // replica's leadership, so tell it of the current leader.
   if (from.node != self.node().id && self.configuration().find(from.node) == nullptr)
     send_leader_changed(self, {from.node, self.key()}, notice);
 }
@@ -246,7 +259,8 @@ bool try_proxy(role_base& self, const frame& msg, const sender& from) {
       view->find_assignment(self.group().service.name(), self.group().partition.index);
   if (assigned == nullptr) return false;
 
-  // A replica that a move has added serves by itself only once it is complete.
+  // A replica that a move has added, which is one with a `since` beyond the first version, serves
+  // by itself only once it is complete.
   const auto& store = self.store();
   const bool is_complete = store.catch_up.is_caught_up() && store.recovery.counts_for_quorum();
   const bool is_joining = assigned->since(node.id) > 1 && !is_complete;
@@ -319,7 +333,8 @@ void serve_ready(role_base* self, pending_reads& reads) {
 
 void handle_read_index_reply(role_base* self, pending_reads& reads,
                              message::ReadIndexReply::Reader reply) {
-  // The reply to an abandoned request would be dated too late.
+  // Ignore the reply to an abandoned request. It would be paired with the send time of a later
+  // request, and make the records seem more recent than they are.
   if (reply.getNonce() != reads.read_index_nonce || reads.read_index_nonce == 0) return;
   reads.read_index_nonce = 0;
   self->store().staleness.add({reads.read_index_sent_at, {reply.getIndex()}, reply.getTimeMillis()},

@@ -12,7 +12,8 @@ namespace understudy::raft {
 
 namespace {
 
-/// Holds no node_context, whose last owner must not be a work item.
+/// The work item, which runs off the event loop. It copies what it needs from the node_context,
+/// because a work item must never be the last owner of that context.
 struct deletion_journal_work {
   ports node_ports;
   std::shared_ptr<metrics> registry;
@@ -54,8 +55,8 @@ struct deletion_journal_work {
     auto record = common;
     record.lost_at_ms = node_ports.clock->wall_ms();
     const auto replayed = log.replay(first, log.last_index(), [&](const log_entry& entry) {
-      // Every follower has entries of its leader that are not committed yet. That leader journals
-      // them.
+      // Skip the entries of other leaders. It is normal for a follower to have uncommitted entries,
+      // and the leader that has acknowledged them is responsible for reporting them.
       if (entry_reader{entry}.get().getLeader() != self.value) return;
       for (auto& lost : losses_of(entry, record))
         if (lost.kind == loss_kind::ACKNOWLEDGED) writes.push_back(std::move(lost));

@@ -1,3 +1,12 @@
+// The role polls the partition's *assignment*, its row in the cluster view, once per heartbeat
+// interval. follow_assignment() then takes one of three steps:
+//
+// | the assignment | the replica |
+// |---|---|
+// | is frozen | reports where its log ends (report_log_end()) |
+// | names this directory as `surviving_disk` | makes itself the only member (become_only_member())
+// |
+// | says anything else | ends the role |
 #include "actors/replication/leader_follower/recovery/frozen.hpp"
 
 #include "actors/replication/leader_follower/membership/move_rules.hpp"
@@ -99,9 +108,10 @@ epoch recovered_epoch(const replica_store& store, std::uint64_t random) {
 
 /// Makes this replica the only member of the group, and then a follower that can elect itself.
 ///
-/// The last step gives the directory a new id, so the replica does this only once, and repeats it
-/// after a crash. Suppose instead that any directory on the node could. If the node lost its disk
-/// now, an empty log would become the group's log, and would replace the logs of the others.
+/// The assignment chooses a directory by its id, and not a node. Otherwise, if the node lost its
+/// disk now, an empty log would become the group's log, and would replace the logs of the others.
+/// The last step here gives the directory a new id. So the replica repeats these steps after a
+/// crash, but never after they have succeeded.
 void become_only_member(frozen_actor* self, const assignment& row) {
   self->state.is_forcing = true;
   auto& store = self->store();
@@ -114,7 +124,8 @@ void become_only_member(frozen_actor* self, const assignment& row) {
   entry_content content;
   content.members = {{node.id, node.name, member_kind::voter}};
   content.assignment_version = row.version;
-  // The clock of this machine may be wrong, and the group's clock would never go back again.
+  // Reuse the time of the last entry. The clock of this machine may be ahead, and the group's clock
+  // would never go back again.
   content.created_ms = self->entry_time_ms(last).value_or(self->group_time_ms());
   content.leader = node.id;
   store.salvaged.reset();
@@ -149,7 +160,8 @@ bool awaits_kept_replica(const group& spec, const replica_store& store, node_id 
   if (!row || row->surviving_disk == 0) return false;
   if (!rules::is_joining(*row, node) && !rules::is_retiring(*row, node)) return false;
 
-  // The log of the kept replica carries the assignment's version.
+  // The chosen replica's configuration carries the assignment's version. An older version means
+  // that this log has not been replaced by that replica's yet.
   return store.configurations.latest().assignment_version() < row->version;
 }
 

@@ -1,3 +1,8 @@
+// A *quarantine* is a set of damaged files that the replica has set aside. The work has two steps:
+// 1. At the start, load_quarantines() finds the last entry that each quarantine still holds.
+// 2. While the replica runs, release_quarantines() waits until the group's log has reached that
+//    entry's index. If the group has the same entry there, the files are `replaced` and no longer
+//    needed. Otherwise they are `kept` for the operator.
 #include "actors/replication/leader_follower/recovery/quarantine_release.hpp"
 
 #include "actors/replication/leader_follower/role_actor.hpp"
@@ -142,8 +147,9 @@ void release_quarantines(role_base& self) {
     const auto& last = each.last_entry;
     if (each.files.state != quarantine_state::unexamined || last.index.is_none()) continue;
 
-    // Wait for the index of the last entry. But after an entry of a later epoch, the group can no
-    // longer commit that entry.
+    // Wait until the replica has reached the index of the quarantine's last entry. Stop waiting if
+    // the group has committed an entry of a later epoch before that index, because it can then
+    // never commit the quarantined entry.
     const bool may_still_commit =
         stored < last.index && store.history.epoch_at(stored) <= last.epoch;
     if (may_still_commit) continue;

@@ -1,3 +1,13 @@
+// The detector tells three problems apart, from the most to the least serious:
+//
+// | problem | meaning | found by | kept in |
+// |---|---|---|---|
+// | QUORUM_LOST | too many voters have lost data | evaluate() | `reason_` |
+// | CANNOT_COMMIT | a leader exists, but commits nothing | check_followers() | `commit_obstacle_` |
+// | NO_QUORUM | too few voters answer a candidate | poll_voters() | `unreachable_` |
+//
+// A voter is *recovering* if it has lost data. It does not count toward quorums until a leader
+// admits it again (recovery_state.hpp).
 #include "actors/replication/leader_follower/recovery/quorum_loss_detector.hpp"
 
 #include "actors/replication/leader_follower/election/vote_messages.hpp"
@@ -91,8 +101,9 @@ void quorum_loss_detector::check_followers(leader_actor* self) {
     }
   }
 
-  // A leader steps down if a majority is silent. But if b is recovering and c is silent, then b's
-  // replies keep a in office, although a can neither commit nor admit b.
+  // Normally, silent voters need no report, because a leader steps down if a majority is silent.
+  // But suppose that b is recovering and c is silent. The replies of b then keep the leader a in
+  // office, although a can neither commit nor admit b. So count the silent voters out in that case.
   if (counting < voters) counting -= silent;
 
   // A leader can readmit followers only after a commit in its epoch, which takes a majority.

@@ -80,12 +80,13 @@ typed_handler recovery_state_handler(role_base* self) {
 }
 
 void persist_recovery_state(role_base* self, recovery_state next, std::function<void()> on_done) {
-  // Write a log record first, so that the log is not empty. If only the log is lost later, the next
-  // start can detect the loss.
+  // The write has two steps. First store the vote again, which makes sure that the log is not
+  // empty. An empty log beside this state then proves to the next start that the log was lost.
   self->log().store_vote(self->log().vote(), [self, next, on_done = std::move(on_done)] {
     if (self->is_ending()) return;
 
-    // The role must not end between the write and the update of the copy in memory.
+    // Then write the file, off the event loop. Keep the role from ending until the copy in memory
+    // has been updated too.
     self->hold_store();
     self->run_on_lane(
         lane::bulk,

@@ -105,7 +105,8 @@ std::vector<durable_position> positions_from_log(const role_base& self) {
 std::vector<durable_position> positions_from_progress(const leader_actor& self) {
   std::vector<durable_position> positions;
   for (const auto& f : self.state.followers) {
-    // A recovering follower ignores its position, unless an image has replaced its disk again.
+    // Do not use the acknowledgements of a recovering follower. Still send its mark from the log,
+    // which matters if an old disk image has replaced its disk again.
     auto durable = position_at(self, f.disk.is_recovering() ? log_index{} : f.progress.match());
     const auto* mark = self.store().marks.find(f.node);
     if (mark != nullptr && mark->durable.index > durable.index) durable = mark->durable;
@@ -121,7 +122,8 @@ void tick(leader_actor* self) {
   if (self->state.followers.empty()) return;
   if (new_marks(*self).empty()) return;
 
-  // The marks must know the index of their own entry, so they are made again after the open batch.
+  // Append the open batch first, which has reserved the next index. Then compute the marks again,
+  // because each contains the index of its own entry.
   self->state.pipeline.propose_batch();
   entry_content content;
   content.marks = new_marks(*self);
@@ -152,7 +154,8 @@ bool check_local_disk(follower_actor* self,
   persist_recovery_state(self, std::move(next), [self] {
     self->state.rollback_pending = false;
     self->state.admission_pending = false;
-    // The votes that the replica may have forgotten expire counting from now.
+    // The replica asks for its readmission only after the votes that it may have forgotten have
+    // expired. That wait counts from `started_at`, so restart it.
     self->state.started_at = self->now();
   });
   return false;

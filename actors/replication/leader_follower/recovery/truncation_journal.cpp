@@ -1,3 +1,10 @@
+// A *loss* is one record of the loss journal, and losses_of() derives the losses of a log entry.
+// The follower journals them in two cases:
+// - ensure_journaled_after() handles the ordinary truncation of uncommitted entries. It writes
+//   their losses, and the caller truncates afterwards.
+// - handle_divergence() handles a leader that lacks committed entries. journal_from() and
+//   journal_entries() call each other to journal the log chunk by chunk.
+//   mark_diverged_and_restart() then ends the role, and the next start sets the files aside.
 #include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
 
 #include "actors/replication/leader_follower/follower.hpp"
@@ -80,8 +87,9 @@ std::vector<loss> losses_of(const log_entry& entry, loss base) {
     losses.push_back(std::move(lost));
   }
 
-  // If the entry has no other requests, the remaining changes come from periodic tasks, which the
-  // next leader repeats.
+  // If every request of the entry has a loss of its own, the remaining changes come from periodic
+  // tasks. The next leader repeats those, so they are no loss. The outcomes that only store an
+  // idempotency key are no requests.
   std::size_t requests = 0;
   for (auto outcome : outcomes)
     if (!is_idempotency_session({outcome.getSession()})) ++requests;

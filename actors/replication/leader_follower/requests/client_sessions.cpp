@@ -1,3 +1,13 @@
+// The table holds two kinds of entries: the sessions of clients in `clients_`, and the idempotency
+// keys in `keys_`. The log and the snapshots encode a key as a session with one reply, and
+// is_idempotency_session() tells the two apart. For a key, the fields mean something else:
+//
+// | field | client | idempotency key |
+// |---|---|---|
+// | first open request | lowest unanswered sequence | lifetime in milliseconds |
+// | last use | log index | time of the entry |
+// | sequence of a reply | the request's sequence | 1, or the lifetime of a temporary key in seconds
+// |
 #include "actors/replication/leader_follower/requests/client_sessions.hpp"
 
 #include "runtime/core/bytes.hpp"
@@ -91,9 +101,10 @@ void client_sessions::record(session_id session, request_sequence sequence, std:
   if (is_idempotency_session(session)) {
     const auto owner = idempotent_outcome::decode(reply).owner;
     // A temporary key carries its own lifetime in place of the sequence number.
-    const auto lifetime = sequence == idempotent_outcome::sequence
-                              ? key_lifetime{idempotency_seconds}
-                              : key_lifetime{static_cast<std::uint32_t>(sequence.value), true};
+    const auto lifetime =
+        sequence == idempotent_outcome::sequence
+            ? key_lifetime{idempotency_seconds}
+            : key_lifetime{static_cast<std::uint32_t>(sequence.value), /*is_temporary=*/true};
     keys_.insert(session.value, {std::move(reply), time_ms, lifetime, owner});
   } else if (contains(session)) {
     clients_.put(session, sequence, std::move(reply), index.value);
@@ -107,21 +118,20 @@ void client_sessions::save_clients(std::string& to) const {
   }
 }
 
-/// A key is saved as a session with one reply. The session's `first_open` is the key's lifetime in
-/// milliseconds, and its `last_used` is the key's time.
 std::optional<idempotency_table::cursor> client_sessions::save_keys(
     idempotency_table::cursor position, std::size_t bytes_max, std::string& to) const {
   const auto rest = keys_.scan(position, bytes_max, [&to](std::uint64_t key, const auto& kept) {
     const std::uint64_t seconds = kept.lifetime.seconds;
-    put_session(to, key, seconds * 1000, static_cast<std::uint64_t>(kept.time_ms), 1);
+    put_session(to, key, seconds * 1000, static_cast<std::uint64_t>(kept.time_ms), /*replies=*/1);
     put_reply(to, kept.lifetime.is_temporary ? seconds : idempotent_outcome::sequence.value,
               kept.result);
   });
 
-  // A key without a reply stands for all forgotten keys, including those that expired during the
-  // scan.
+  // After the last key, save the time up to which keys have been forgotten, as a key without a
+  // reply. It comes last, so that it covers the keys that have expired during the scan.
   if (const auto until_ms = keys_.forgotten_until_ms(); !rest && until_ms >= 0)
-    put_session(to, all_keys_session.value, 0, static_cast<std::uint64_t>(until_ms), 0);
+    put_session(to, all_keys_session.value, /*first_open=*/0, static_cast<std::uint64_t>(until_ms),
+                /*replies=*/0);
   return rest;
 }
 

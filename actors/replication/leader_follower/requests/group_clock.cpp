@@ -9,7 +9,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// The clock is slewed by at most 1 ms for every slew_divisor elapsed milliseconds.
+/// To *slew* a clock is to correct it gradually, as NTP does. The correction is at most 1 ms for
+/// every `slew_divisor` elapsed milliseconds.
 constexpr std::int64_t slew_divisor = 128;
 
 }  // namespace
@@ -24,7 +25,8 @@ void group_clock::tick(time_point now) {
 }
 
 void group_clock::set(std::int64_t ms) {
-  // Until now, the clock has only continued from the log. earliest_ms() needs the size of the jump.
+  // After a restart, the clock has only continued from the last log entry, and the first setting
+  // may make it jump ahead. Remember that jump for earliest_ms().
   if (!synced_ && has_entry_) {
     first_set_ms_ = ms;
     first_jump_ms_ = std::max<std::int64_t>(ms - ms_, 0);
@@ -37,6 +39,8 @@ std::int64_t group_clock::earliest_ms(std::int64_t now_ms, std::int64_t age_ms) 
   // The group clock may run faster than real time, so allow for 2 %.
   const auto drift_ms = age_ms / 50;
   const auto then_ms = now_ms - age_ms - drift_ms;
+
+  // A time before the first setting was also earlier by the jump that the setting caused.
   return then_ms < first_set_ms_ ? then_ms - first_jump_ms_ : then_ms;
 }
 

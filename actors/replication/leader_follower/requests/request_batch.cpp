@@ -1,3 +1,21 @@
+// The path of a request:
+// 1. execute() runs the requests of one slice, and works out which commit their replies must wait
+//    for.
+// 2. execute_one() answers a retry with its stored reply or rejection, and refuses what must not
+//    run.
+// 3. run_handler() runs the service's handler in a transaction. A read ends here.
+// 4. admit_write() checks that the group has room for the write, which then joins the *open entry*,
+//    the log entry being built.
+//
+// Terms:
+// - The *backlog* is the leader's uncommitted entries. When it is full, each user may still write a
+//   little into a *reserve* (user_reserve.hpp).
+// - A retry is *pinned* if it is addressed to the leader of one epoch. Its rejection tells the
+//   client that no attempt has run (attempt_history.hpp).
+// - An *idempotency key* is the client's own name for a request, by which a retry from another
+//   session is recognized (client_sessions.hpp).
+// - A request stays *open* if its handler replies later. That *late reply* is stored as a record.
+// - A request is *parked* if it is refused because it has crashed a node.
 #include "actors/replication/leader_follower/requests/request_batch.hpp"
 
 #include "actors/replication/replica/requests/client_messages.hpp"
@@ -22,14 +40,18 @@ constexpr const char* leader_disk_full_text =
 constexpr const char* backlog_full_text =
     "the writes that wait for their commit have reached their limit, which follows memory_max: "
     "send fewer large writes at a time";
-/// See ordered_calls.hpp.
+/// The rejection of a retry that comes after a later call of the same actor has run. Executing it
+/// would break the order of that actor's calls (ordered_calls.hpp).
 const auto& overtaken_retry = *new rejection{message::Reason::OUT_OF_ORDER,
                                              "a later call of this actor has overtaken the retry"};
 
 /// Returns true if a write of `bytes` needs the reserve of a backlog that holds
-/// `backlog_bytes_max`. Every write waits for the commit of all earlier ones, so large writes may
-/// fill only a quarter of the backlog. Small writes are bounded for the sake of memory alone, and
-/// may fill all of it. The last write may overshoot, unless memory is scarce.
+/// `backlog_bytes_max`. That is so in three cases:
+/// - Memory is scarce, and the write does not fit. Otherwise the last write may overshoot the
+///   limit.
+/// - The backlog is full.
+/// - The write is large, and a quarter of the backlog is in use. Every write waits for the commit
+///   of all earlier ones, so large writes must not fill the backlog.
 bool needs_backlog_reserve(std::size_t bytes, const batch_limits& limits,
                            std::size_t backlog_bytes_max) {
   constexpr std::size_t small_write_bytes_max = 64u << 10;
@@ -76,7 +98,9 @@ request_reply refusal_reply(request_sequence sequence, rejection cause) {
 /// Returns what `replies` wait for, if the client has asked for `mode`.
 acknowledgement reply_mode_of(const std::vector<request_reply>& replies, acknowledgement mode,
                               bool is_pinned) {
-  // The rejection of a retry must rule out an execution by an earlier leader (attempt_history.hpp).
+  // The rejection of a pinned retry tells the client that no attempt has run. An earlier leader may
+  // have executed one, however, and only a quorum shows that this leader knows of it
+  // (attempt_history.hpp).
   if (mode == acknowledgement::async && is_pinned &&
       std::ranges::count(replies, message::Outcome::REJECTED, &request_reply::outcome) > 0)
     return acknowledgement::quorum;
@@ -122,7 +146,8 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   const auto outcomes_before = outcomes_added_;
 
   auto mode = acknowledgement_of(submitted, group_.acknowledge.mode);
-  // With `async`, a leader that has been replaced would reply without its successor's writes.
+  // The client asks for consistent reads. With `async`, a leader that has been replaced could reply
+  // without its successor's writes, so wait for a quorum.
   if (submitted.getExplicitReads() || submitted.getMinIndex() != 0)
     mode = std::max(mode, acknowledgement::quorum);
 
@@ -134,12 +159,15 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
 
   const bool session_known = uncommitted_.has_session(session);
   const auto replied_below = uncommitted_.first_open(session);
-  // A rejection would make the client repeat the whole batch in a new session, including the
-  // requests of earlier slices whose replies have not arrived yet.
+  // If the session has expired, its requests are normally rejected. The client then repeats the
+  // whole batch in a new session. That would run the requests of earlier slices twice, so a later
+  // slice reports the outcome as unknown instead.
   const auto outcome_of_expiry =
       slice.progress.is_continued ? message::Outcome::UNKNOWN : message::Outcome::REJECTED;
 
-  // The calls that follow a request in its actor's order are its "followers" (ordered_calls.hpp).
+  // An actor's ordered calls form a chain of consecutive sequence numbers. getFollowers() is the
+  // number of calls that come after a request in its chain, and has nothing to do with Raft's
+  // followers (ordered_calls.hpp).
   request_sequence last_follower;  // The end of the current chain of ordered calls.
   request_sequence last_run;       // The last call of that chain that has been executed.
   while (const auto next = slice.next()) {
@@ -152,7 +180,8 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
     }
     if (sequence < replied_below) continue;  // The client already has the reply.
 
-    // A retry must not run after a later call of its chain. Search each chain only once.
+    // A retry must not run after a later call of its chain. At the first request of each chain,
+    // search backward for the last call that has a stored reply.
     if (sequence > last_follower) {
       last_follower = {sequence.value + request.getFollowers()};
       last_run = last_follower;
@@ -165,7 +194,8 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
     const auto bytes_before = bytes_;
     replies.push_back(execute_one(session, request, refusal, next_index, limits, mode));
     auto& reply = replies.back();
-    // Once the follower is committed, no later leader executes the request.
+    // Once that later call is committed, no future leader will execute this request either, so the
+    // rejection is final.
     if (has_run_follower && limits.is_pinned && reply.outcome == message::Outcome::REJECTED)
       reply.is_final = true;
 
@@ -194,7 +224,7 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   earlier = std::max(earlier, required_commit);
 
   const auto reply_mode = reply_mode_of(replies, mode, limits.is_pinned);
-  return {required_commit, 0, from.reply_address(),
+  return {required_commit, /*round=*/0, from.reply_address(),
           track_replies(node_, encode_replies({node_.id, group_.replica}, from, epoch,
                                               {session, required_commit, {}}, std::move(replies),
                                               group_.limits.entry_bytes)),
@@ -254,11 +284,13 @@ request_batch::reply_type request_batch::execute_one(session_id session,
   if (limits.replied_bytes >= limits.reply_bytes)
     return reject(session, sequence, {message::Reason::OVERLOADED, replies_too_large_text});
 
-  // Only a reply that is in the log has a `body_ref`, and only such a reply needs its key.
+  // Run the handler. `body_ref` is set only if the reply was added to the log, which is the case
+  // for writes. Only these need their idempotency key stored.
   auto result = run_handler(session, request, next_index, limits, mode);
   if (key != 0 && result.body_ref != nullptr)
     record_idempotent_reply(key, request, *result.body_ref, next_index, limits);
-  // The keys would vouch for writes that the restored records do not contain.
+  // A restore replaces the records, so forget all keys. They would otherwise make a retry skip a
+  // write that the restored records do not contain.
   if (result.body_ref != nullptr && begins_restore(request))
     uncommitted_.add(session_update{all_keys_session, {}}, next_index);
   return result;
@@ -311,8 +343,8 @@ bool request_batch::may_have_forgotten_key(message::Request::Reader retry) {
          (temporary_ms > 0 && first_attempt_ms + temporary_ms <= now);
 }
 
-/// An open request and its reply are records, which last longer or shorter than the key. The kept
-/// reply would say "open" even after the entity has replied and that reply has expired.
+/// The reply that is stored with the key only says that the request is open, and would say so
+/// forever. The current state of the request is in the records, which `lookup` reads.
 request_batch::reply_type request_batch::find_late_reply(session_id session,
                                                          capnp::MessageBuilder& lookup,
                                                          rejection if_missing,
@@ -320,8 +352,9 @@ request_batch::reply_type request_batch::find_late_reply(session_id session,
   const auto request = lookup.getRoot<message::Request>().asReader();
   const request_sequence sequence{request.getSequence()};
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto found = execute_within_memory(group_.service, request, view, node_,
-                                     {limits.request_bytes, true}, limits.replied_bytes);
+  auto found =
+      execute_within_memory(group_.service, request, view, node_,
+                            {limits.request_bytes, /*read_only=*/true}, limits.replied_bytes);
   if (found.error) {
     // MALFORMED means that the key belongs to a different request. After any other error, the
     // outcome of the first attempt remains unknown.
@@ -352,6 +385,7 @@ void request_batch::record_idempotent_reply(std::uint64_t key, message::Request:
 
   auto bytes = outcome.encode();
   bytes_ += bytes.size();
+  // The sequence number of a key's outcome is 1, or the lifetime of a temporary key in seconds.
   const auto sequence = std::max(idempotent_outcome::sequence, {request.getTemporaryKeySeconds()});
   uncommitted_.add(request_outcome{idempotency_session(key), sequence, std::move(bytes)},
                    next_index);
@@ -378,7 +412,8 @@ request_batch::reply_type request_batch::run_handler(session_id session,
                                  limits.replied_bytes);
   });
 
-  // An open request can outlast its key. Its retry needs no handler, and so is never parked.
+  // The request is parked. It may be the retry of an open request whose key has expired, however.
+  // Answering that needs no handler, so look for the late reply before refusing it.
   if (outcome.error && outcome.error->reason == message::Reason::PARKED)
     if (const auto lookup = make_late_reply_lookup(request, {}))
       return find_late_reply(session, *lookup, std::move(*outcome.error), limits);
@@ -506,7 +541,11 @@ pending_reply request_batch::open_session(message::OpenSession::Reader request, 
       make_session_opened({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
   // Always wait for a quorum, regardless of the acknowledgement mode. Losing the session would lose
   // the ids that deduplicate the session's requests.
-  return {next_index, 0, from.reply_address(), {std::move(reply_frame)}, acknowledgement::quorum};
+  return {next_index,
+          /*round=*/0,
+          from.reply_address(),
+          {std::move(reply_frame)},
+          acknowledgement::quorum};
 }
 
 periodic_task_result request_batch::run_periodic_task(const service::periodic_task& periodic,
@@ -515,7 +554,7 @@ periodic_task_result request_batch::run_periodic_task(const service::periodic_ta
   request_view view{uncommitted_, now_ms(), group_.partition};
   auto outcome = understudy::execute(group_.service, periodic, view, node_, limits.request_bytes);
   if (outcome.error) return outcome;
-  if (check_room(node_, view, 0, limits)) return {};  // Skip this run.
+  if (check_room(node_, view, /*request_type=*/0, limits)) return {};  // Skip this run.
   add_changes(view.take_changes(), next_index);
   return outcome;
 }

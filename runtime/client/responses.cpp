@@ -93,6 +93,8 @@ attempt_result final_rejection(message::Reason reason, std::string text) {
   return {{outcome_kind::rejected, reason, std::move(text)}};
 }
 
+/// The cases below answer two questions: may the request have been executed (unknown or rejected),
+/// and may another attempt succeed (is_retryable)? The first case that applies decides.
 attempt_result interpret_failure(const http_response& response) {
   using message::Reason;
 

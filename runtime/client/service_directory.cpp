@@ -1,3 +1,9 @@
+// route() finds the receiver of a call in the cluster's description, and one of the route_to_
+// functions builds the URL. apply_options() and with_options() then translate the call's options to
+// headers and parameters, and decide whether the request may be sent again after a failure.
+//
+// A *level* is a consistency level: `reads` says how fresh a read must be, and `acknowledge` says
+// how many replicas must have a write.
 #include "runtime/client/service_directory.hpp"
 
 #include "runtime/core/calls/actor_options.hpp"
@@ -41,8 +47,10 @@ result<routed_call> with_options(http_request request, const encoded_call& call,
 
   const auto& options = call.options;
   const auto& reads = options.reads;
-  // The parameter `reads` makes a node reject writes, unless it selects R in a leaderless service.
-  // A request counts as a read only if the node enforces that the request does not write.
+  // The parameter `reads` has two meanings. In a leaderless service, a level selects the read
+  // quorum R, and the request may still write. Otherwise the parameter makes the node reject any
+  // write. The client relies on that: it sends a request again as a read only if the request cannot
+  // write, or if the node will forbid it.
   const bool has_level = reads.mode != read_policy::kind::configured;
   const bool selects_r = has_level && replication == "leaderless";
   if (selects_r && options.read_only && !cannot_write)
@@ -120,12 +128,15 @@ result<routed_call> service_directory::apply_options(http_request request, const
   auto routed = with_options(std::move(request), call, service.getReplication(), cannot_write);
   if (!routed) return routed;
 
-  // A client that writes asynchronously or reads locally sees its own writes only at one node.
+  // A client may spread its requests over the nodes only if it sees its own writes everywhere.
+  // After an asynchronous write, or with local reads, it sees them only at one node.
   const auto& acknowledge = call.options.acknowledge;
   const bool is_async = acknowledge ? acknowledge == acknowledgement::async : !service.getAnyNode();
   routed->suits_any_node = service.getAnyNode() && !is_async && call.options.reads.allows_writes();
 
-  // A request that may write cannot carry `reads`, so it asks for the majority as a write does.
+  // The caller has asked for a read level, but the request may write, so with_options() could not
+  // send `reads`. Waiting for a quorum gives at least that freshness, because the reply then shows
+  // only committed data.
   if (routed->resend == resend_rule::deduplicated && is_async &&
       call.options.reads.mode != read_policy::kind::configured) {
     routed->request.query.erase("acknowledge");
@@ -140,7 +151,7 @@ result<routed_call> service_directory::route_to_service(service_entry service,
   if (!lists_request(service.getRequests(), call))
     return failure{errc::not_found, "service " + name + " has no request " + call.request_name};
   return apply_options({"POST", "/api/v1/services/" + name + "/" + call.request_name, call.body},
-                       call, service, false);
+                       call, service, /*cannot_write=*/false);
 }
 
 result<routed_call> service_directory::route_to_actor(service_entry actor,

@@ -1,3 +1,9 @@
+// reconnect_forever() is a loop of KJ promises. Each round opens a stream at one node
+// (open_stream()), passes its events to the watcher until it ends (read_events()), marks the value
+// as stale, and pauses before it tries the next node.
+//
+// A watch follows either an entity's *state*, or the reply to a *query*, which is a read-only
+// request with a body. A query with a cursor delivers pages, none of which may be lost.
 #include "runtime/client/watch_runner.hpp"
 
 #include "messages/text.hpp"
@@ -59,7 +65,7 @@ kj::Promise<void> watch_runner::reconnect_forever() {
         // The stream has ended. Tell the watcher that its value is stale, and try the next node.
         at_.close();
         at_.node = pool_.node_after(at_.node);
-        if (!is_stale_) deliver(true);
+        if (!is_stale_) deliver(/*is_stale=*/true);
         const auto delay = pool_.retry_delay(failures_);
         ++failures_;
         return pool_.timer().afterDelay(delay);
@@ -117,7 +123,11 @@ bool watch_runner::handle_event(const server_event& event) {
   if (event.name == "stale") return false;
   if (event.name == "failure")
     return report_if_final(final_rejection(message::Reason::MALFORMED, event.data));
-  if (event.name == "rejected") return report_if_final(interpret_failure({422, event.data}));
+  if (event.name == "rejected") {
+    // The event holds the body with which the node would have rejected a single call.
+    constexpr int unprocessable_content = 422;
+    return report_if_final(interpret_failure({unprocessable_content, event.data}));
+  }
   if (!event.name.empty()) return true;
 
   // An unnamed event carries a value in Base64, or `null` for an entity without a state.
@@ -132,8 +142,9 @@ bool watch_runner::handle_event(const server_event& event) {
   failures_ = 0;
   reported_error_.clear();
   if (event.id) cursor_ = event.id;
-  deliver(false);
-  if (watch_->read.body) state_.clear();  // A stale query has no reply.
+  deliver(/*is_stale=*/false);
+  // When the watch becomes stale, a state is shown again, but the reply to a query is not.
+  if (watch_->read.body) state_.clear();
   return true;
 }
 

@@ -1,3 +1,19 @@
+// The *relay* is the actor that drives a service's background work. It changes no record itself,
+// but submits OutboxRequests, which the class outbox_step executes in the partition.
+// bind_service(), at the end of the file, adds that request and Invoke to a service.
+//
+// A message from one partition to another takes three requests:
+// 1. FETCH_MESSAGES reads it from the sender's *channel*, a queue with numbered messages.
+// 2. DELIVER runs its handler at the receiver, and advances the receiver's *inbox position*, which
+//    is the number of the last handled message. A repeated delivery is thus recognized.
+// 3. ACKNOWLEDGE erases it at the sender.
+//
+// An *effect* is a call to an outside system. FETCH_EFFECTS reads it, the relay runs it, and
+// FINISH_EFFECT or FAIL_EFFECT records the result. FIRE_TIMERS runs what is due. The other requests
+// serve backups, and operators who deal with *dead letters*, the messages that have failed.
+//
+// A request that calls view_.read_only() needs no log entry. One that calls view_.use_reserve()
+// frees space, and so is accepted even by a node whose memory or disk is full.
 #include "runtime/entity/builtin_requests.hpp"
 
 #include "runtime/entity/node_environment.hpp"
@@ -54,7 +70,8 @@ class outbox_step {
         outbox_(dispatcher_.hidden_records()) {}
 
   void execute(OutboxRequest::Reader request) {
-    // The log carries the replies of the frequent steps, so these omit the time.
+    // The replies of writes are stored in the log. The requests that every message needs keep
+    // theirs small, and omit the time.
     if (!is_per_message(request)) reply_.setNowMillis(view_.now_ms());
     switch (request.which()) {
       case OutboxRequest::REBUILD_INDEX: rebuild_index(request.getRebuildIndex()); break;
@@ -93,7 +110,8 @@ class outbox_step {
  private:
   /// Adds the next chunk of records to the local work index. The request changes no record.
   void rebuild_index(std::uint64_t incarnation) {
-    // A replica on another node must not fill its index in place of this one.
+    // The index is in this process's memory. If the request was routed to another node, it would
+    // fill the wrong index.
     if (incarnation != host_.incarnation())
       throw overload_error{"the local replica is not serving yet"};
     view_.read_only();
@@ -108,12 +126,14 @@ class outbox_step {
       view_.read_only();
   }
 
-  /// Changes a record that only this replica writes, so the write never conflicts.
+  /// Makes a write that has no meaning, so that the relay can wait for its commit. The record is
+  /// named after this node, so the write never conflicts with that of another replica.
   void write_barrier() {
     outbox_.put(section::barrier, host_.node_name(),
                 serialize<message::ChannelPosition>([](auto) {}));
   }
 
+  /// Stops the delivery of messages for a while, so that a backup sees no message in two states.
   void pause_delivery(OutboxRequest::PauseDelivery::Reader request) {
     outbox_.put(section::pause, "", serialize<message::DeliveryPause>([&](auto pause) {
                   pause.setBackupId(request.getBackupId());
@@ -131,8 +151,9 @@ class outbox_step {
     outbox_.erase(section::pause, "");
   }
 
-  /// Returns true while a backup pauses the delivery. Erases an expired pause, so that the backup
-  /// learns without any clock that its snapshots may be inconsistent.
+  /// Returns true while a backup pauses the delivery, and erases a pause that has expired. When the
+  /// backup then fails to find its pause, it knows that messages may have moved between its
+  /// snapshots, without having to compare clocks.
   bool is_delivery_paused() {
     const stored_record<message::DeliveryPause> pause{outbox_.get(section::pause, "")};
     if (!pause.exists()) return false;
@@ -162,10 +183,12 @@ class outbox_step {
     if (!has_received) view_.read_only();
   }
 
-  /// An effect's answer goes to this partition. If it is next in its channel, this request also
-  /// delivers and erases it, which saves a commit.
+  /// Ends an effect. If its sender wants the result, that is a message from this partition to
+  /// itself, the *answer*. If no other message is ahead of it, this request also delivers and
+  /// erases the answer, which saves a commit.
   void finish_effect(OutboxRequest::FinishEffect::Reader result) {
-    const auto channel = channel_name{owner_.name(), partition_, 0}.text();
+    const auto channel = channel_name{owner_.name(), partition_, /*writer=*/0}.text();
+    // The number of the channel's last message. The answer will get the next number.
     const auto last = stored_position(outbox_.get(section::tail, channel))->getNumber();
 
     // The total tells the relay whether this request has ended the effect.
@@ -185,8 +208,10 @@ class outbox_step {
       outbox_.acknowledge(channel, reply_.getThrough());
   }
 
-  /// If the handler of an effect's answer crashes the node, the effect may run and answer again.
-  /// Both answers need the same work id, or the crashes would never end.
+  /// Returns the id under which crashes in the handler of `sent` are counted. The answer of an
+  /// effect is identified by its effect, and not by its number. After a crash in its handler, the
+  /// effect may run again and send a new answer. With a new id each time, the answer would never be
+  /// parked, and the crashes would never end.
   work_id work_of(const std::string& source, message::StoredMessage::Reader sent) const {
     if (is_answer_of_effect(sent))
       return key_hash(fmt::format("{}/{}/{}/{}", owner_.name(), partition_,
@@ -203,7 +228,8 @@ class outbox_step {
     inbox handled{*stored_position{outbox_.get(section::inbox, source)}};
     auto through = reply_.initThrough();
 
-    // At a slow handler, the handlers of the following messages may run on other threads.
+    // If a handler turns out to be slow, the dispatcher calls this function to learn which handlers
+    // follow, and runs them ahead on other threads.
     unsigned next = 0;
     speculation ahead{host_, slice_end_, [&] {
                         for (auto i = next; i < messages.size(); ++i) {
@@ -225,7 +251,8 @@ class outbox_step {
         check_sequence(source, sent->getNumber(), handled.last_number());
         handled.advance(*sent);
       } else if (sent->getNumber() > handled.last_number() && !owner_.is_multi_writer) {
-        // A true duplicate has a number that was already handled.
+        // A true duplicate has a number that was already handled. This message has a higher number,
+        // but an older time, so tell the operator that it is dropped.
         events_.push_back(fmt::format(
             "{} ignores message {} from {}, because the message is older than the last handled "
             "message; if the sender was restored from a backup, check its clock",
@@ -238,7 +265,8 @@ class outbox_step {
       through.setCreatedMillis(sent->getCreatedMillis());
     }
 
-    // Write even after duplicates only, so that the reply waits until a quorum has their effects.
+    // Write the position even if all messages were duplicates. Their first delivery may not be
+    // committed yet, and the write makes the reply wait for that, before the sender erases them.
     if (through.getNumber() == 0) return false;
     reply_.setHasCausedWork(outbox_.written_bytes() > 0);
     outbox_.put(section::inbox, source, handled.to_record());
@@ -279,13 +307,15 @@ class outbox_step {
       const auto result = dispatcher_.fire(name, only_reclaims);
       if (has_run(result)) {
         reply_.setTotal(reply_.getTotal() + 1);
-        // Each firing handles one of the messages that are set aside.
+        // A resume procedure handles one of the messages that were set aside for an entity, each
+        // time it fires. Keep firing it while there is time.
         if (name.starts_with(scheduled_name(section::procedure, resume_procedure_name(""))))
           while (!must_yield(ahead) && has_run(dispatcher_.fire(name))) continue;
       } else if (const auto* obstacle = std::get_if<waits>(&result)) {
         reply_.setBlocked(obstacle->cause);
         waiting.emplace_back(name);
       } else if (name.starts_with(scheduled_name(section::procedure, ""))) {
+        // A procedure that has not run is waiting for its receivers.
         congested.push_back(each);
       }
     }
@@ -303,7 +333,8 @@ class outbox_step {
     std::size_t bytes = 0;
     for (const auto name : names) {
       if (bytes >= host_.batch_bytes()) break;
-      // An attempt is counted before it runs if the sender awaits an answer.
+      // If the sender awaits an answer, count the attempt before it runs. After a crash, the count
+      // shows that the effect may have acted.
       has_written |= dispatcher_.effects().start_attempt(text_of(name));
       auto stored = outbox_.get(section::effect, text_of(name));
       found.push_back(stored ? std::move(stored) : record_bytes{std::string_view{}});
@@ -391,6 +422,7 @@ class outbox_step {
   time_point slice_end_ = host_.node().ports.clock->now() + slice_time;
 };
 
+/// Executes `request`, and writes its OutboxReply to `reply`.
 void execute_outbox_request(const entity_host& host, const hosted_service& owner, record_view& view,
                             OutboxRequest::Reader request, capnp::MessageBuilder& reply) {
   if (!is_per_message(request)) {
@@ -413,7 +445,9 @@ bool is_read(const hosted_service& owner, message::Invoke::Reader request) {
   return handler != nullptr && handler->is_read_only;
 }
 
-/// A client that only fetches a reply or the state runs no handler, and so is not parked with one.
+/// Returns the handler and the key against which a crash in `request` counts. A request that only
+/// fetches a reply or the state names no handler, so that it still works while the handler is
+/// parked.
 request_class classify_call(const hosted_service& owner, message::Invoke::Reader request) {
   const auto key = text_of(request.getKey());
   if (request.getCancels()) return {intern_handler_label("cancellation of " + owner.name()), key};
@@ -423,7 +457,8 @@ request_class classify_call(const hosted_service& owner, message::Invoke::Reader
   return {handler == nullptr ? nullptr : handler->label, key};
 }
 
-/// Separates an operator's replay, which may well crash again, from the relay's deliveries.
+/// Counts a crash in an operator's replay against that dead letter. The replay may well crash
+/// again, and must not get the relay's requests parked.
 request_class classify_outbox_request(const hosted_service& owner, OutboxRequest::Reader request) {
   if (!request.isReplayDeadLetter()) return {};
   return {intern_handler_label("dead-letters replay of " + owner.name()),
@@ -516,7 +551,8 @@ work_id effect_work(const hosted_service& owner, std::uint32_t partition, std::s
 }
 
 std::shared_ptr<capnp::MessageBuilder> make_invoke(const invoke_parts& parts) {
-  const auto words = 40 + (parts.entity.size() + parts.key.size()) / sizeof(capnp::word) +
+  constexpr std::size_t fixed_words = 40;  // Only a hint for the size of the first segment.
+  const auto words = fixed_words + (parts.entity.size() + parts.key.size()) / sizeof(capnp::word) +
                      parts.body.targetSize().wordCount;
   auto built = std::make_shared<capnp::MallocMessageBuilder>(static_cast<unsigned>(words));
   auto request = built->initRoot<message::Invoke>();

@@ -1,3 +1,25 @@
+// Work reaches the dispatcher in four ways, and the file has a section for each:
+//
+// 1. A client calls an entity: invoke().
+// 2. A message arrives, or a timer is due: receive() or fire(). Both ask reason_to_wait() whether
+//    the work can run now, and then call handle().
+// 3. A sender or an operator cancels a request or a flow.
+// 4. An operator replays or discards a dead letter.
+//
+// Terms:
+// - A *channel* carries the messages from one partition to another, in order. The result of a
+//   message returns to its sender as another message, the *answer*.
+// - A request is *open* if its handler has returned, and a later handler will reply. A client names
+//   its open request by an id, and a sending entity names it by a number, the *ticket*.
+// - A *flow* is a saga: a series of *steps*, whose *undos* run backwards after a failure. The
+//   answers and timers that a step has caused are its *inputs*.
+// - Three messages come from the framework, and not from the program. A *cancellation* ends an open
+//   request. An *abandonment* passes an operator's `entities fail --abandon` on to the flow that
+//   serves a request. A *continuation* runs the next function of a flow.
+// - A *procedure* is stored background work, which fires like a timer. The schema calls it a Job.
+//   An entity has a *resume procedure* for as long as messages to it are set aside.
+// - Work is *parked* if it ends without its handler, because an operator has asked for that, or
+//   because it has crashed two nodes. A work_id identifies the work when crashes are counted.
 #include "runtime/entity/dispatcher.hpp"
 
 #include "runtime/core/records/record_kinds.hpp"
@@ -22,6 +44,10 @@ using canceller = handler_runner::canceller;
 /// with '.'.
 constexpr std::string_view scheduled_procedure_prefix = ".j";
 constexpr std::string_view scheduled_reply_prefix = ".r";
+/// The work_id of work whose crashes the dispatcher does not count, such as an operator's replay.
+constexpr work_id no_work_id = 0;
+/// The type of an Invoke that runs no handler, and reads the entity's state.
+constexpr std::uint64_t state_read_type = 0;
 
 /// Returns the section and the name from which scheduled_name() has made `scheduled`.
 std::pair<section, std::string_view> parse_scheduled_name(std::string_view scheduled) {
@@ -37,7 +63,8 @@ bool has_messages_aside(const outbox& records, message::EntityAddress::Reader en
   return records.get(section::procedure, resume_procedure_name(owner_at(entity))).has_value();
 }
 
-/// Returns a hash of a call's type and body, which is never 0.
+/// Returns a hash of a call's type and body, by which a retry is told from another call with the
+/// same idempotency key. The hash is never 0, because 0 means that a call has no fingerprint.
 std::uint64_t fingerprint_of_call(message::Invoke::Reader request) {
   const auto words = request.getBody().getAs<capnp::AnyStruct>().canonicalize();
   return (key_hash({words.asChars().begin(), words.asChars().size()}) ^ request.getType()) | 1;
@@ -55,8 +82,8 @@ record_bytes find_by_ticket(const outbox& records, StoredMessage::Reader pending
                      owner_at(pending.getReceiver()) + sortable_hex(pending.getTicket()));
 }
 
-/// Returns true if the step or undo that has sent `answer` may still succeed. It then needs its
-/// answer handler, which might find that the reply is a failure, or send the refund.
+/// Returns true if the step or undo that awaits `answer` is still running. Only then does the
+/// answer's handler matter: it might find that the reply reports a failure, or send a refund.
 bool may_succeed(message::Flow::Reader flow, StoredMessage::Reader answer) {
   using status = message::Flow::Step::Status;
   const auto step = current_step_of(flow);
@@ -64,7 +91,8 @@ bool may_succeed(message::Flow::Reader flow, StoredMessage::Reader answer) {
          (step.getStatus() == status::RUNNING || step.getStatus() == status::UNDOING);
 }
 
-/// Includes the time of creation, so that a timer that is set again counts as new work.
+/// Returns the work_id of a timer. The id includes the time of creation, so that a timer that is
+/// set again is not blamed for the crashes of the old one.
 work_id work_of_timer(const std::string& service, std::string_view name, std::int64_t created_ms) {
   return key_hash(fmt::format("{}/{}/{}", service, created_ms, name));
 }
@@ -91,6 +119,8 @@ dispatcher::dispatcher(dispatch_environment& environment, record_view& records)
       records_(records),
       outbox_(environment, records),
       runner_(environment, outbox_, [this](const transaction_result& result) {
+        // This runs after each transaction. Record whether it has only freed space, for finish().
+        // An operator's park rule also applies to the effects that have just started.
         if (result.only_deletes)
           outcomes_.note_reclaiming();
         else
@@ -99,6 +129,7 @@ dispatcher::dispatcher(dispatch_environment& environment, record_view& records)
       }) {}
 
 void dispatcher::finish() {
+  // A request that only frees space must succeed even on a node that is full.
   if (outcomes_.has_only_reclaimed()) records_.use_reserve();
 }
 
@@ -124,7 +155,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
   }
 
   // The third reads the entity's state.
-  if (request.getType() == 0) {
+  if (request.getType() == state_read_type) {
     records_.read_only();
     const stored_record<capnp::AnyPointer> state{
         records_.get(kind_prefix(entity->name).append(key))};
@@ -144,6 +175,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
                               " replies later in this version of the program, "
                               "but not on the node that took the request; finish the upgrade"};
 
+  // Run the handler. Its exception rejects the whole request.
   if (handler->is_read_only) records_.read_only();
   try {
     call({entity, handler}, input_of_call(request, handler), reply);
@@ -157,6 +189,7 @@ void dispatcher::resume(const detail::receiver_info& entity, message::Invoke::Re
                         message::LateReply::Builder out) {
   const std::string id = request.getResume();
   find_late_reply({request}, id, out);
+  // Most clients only poll the request, which changes nothing.
   const bool must_cancel = request.getCancels() && out.isOpen();
   if (!must_cancel) {
     records_.read_only();
@@ -181,17 +214,20 @@ void dispatcher::call(const target& to, const handler_input& input, capnp::Messa
                            handler_reply};
     return runner_.handle({*to.entity, run.key}, input, run);
   };
+  // A plain call has its reply when the handler returns. Any other call may stay open, and gets a
+  // LateReply, which holds either the reply or the id of the open request.
   if (!request.getAcceptsLateReply()) {
     run_with(reply);
     return;
   }
 
-  // The id of an open request follows from its idempotency key, so a retry finds the request even
-  // after days, when the replicas' reply cache has long forgotten the key.
+  // This may be the retry of a call that has opened a request. The request's id follows from the
+  // idempotency key, so the retry finds it even after days, and the handler does not run again.
   auto late = reply.initRoot<message::LateReply>();
   if (!input.request_id.empty() && find_late_reply(input, input.request_id, late)) return;
 
-  // Backpressure: a further flow would only lengthen the queues that the others wait for.
+  // Backpressure: the messages or effects of this entity type are queuing up, and one more open
+  // request would add to these queues.
   if (to.handler->has_responder && !environment_.admits_request(to.entity->name))
     throw overload_error{"the service is overloaded: the earlier messages or effects of " +
                          to.entity->name + " wait too long for their turn; retry later"};
@@ -206,7 +242,9 @@ void dispatcher::call(const target& to, const handler_input& input, capnp::Messa
     return;
   }
 
-  find_late_reply(input, result.request_id, late);  // A flow may have ended already.
+  // The request has stayed open. If it has started a flow, that flow may have replied meanwhile, so
+  // read the stored result.
+  find_late_reply(input, result.request_id, late);
   if (late.isOpen()) environment_.count_opened_request(to.entity->name);
 }
 
@@ -223,7 +261,8 @@ bool dispatcher::find_late_reply(const handler_input& input, std::string_view id
   // Without a caller, the record is missing, or the request came from another entity.
   if (!found->getRequest().hasCaller()) return false;
 
-  // Only the caller of a request may see its reply. A retry must also have the same body.
+  // Only the caller of a request may see its reply, so anybody else learns nothing. A retry that
+  // differs from the first call in type, caller or body has reused the idempotency key by mistake.
   const auto owner = found->getRequest().getCaller();
   const bool is_same_caller = owner.getUser() == request.getCaller().getUser() &&
                               owner.getName() == request.getCaller().getName();
@@ -234,6 +273,7 @@ bool dispatcher::find_late_reply(const handler_input& input, std::string_view id
                            "a different request was executed under the same Idempotency-Key"}};
   if (!is_same) return false;
 
+  // The record holds no answer while the request is open.
   const auto result = found->getAnswer();
   if (result.isNone()) out.setOpen();
   if (result.isReply()) out.setReply(result.getReply());
@@ -250,6 +290,11 @@ dispatcher::target dispatcher::find_target(StoredMessage::Reader pending) const 
   return {entity, entity->find(pending.getType(), is_answer(pending))};
 }
 
+/// Work waits in these cases, which are checked in this order:
+/// 1. Its sender wants an answer, but this node does not know the sender's service.
+/// 2. The receiver's flow has started a step that this version lacks.
+/// 3. This version lacks the receiver's type, the handler, or a field that the message sets.
+/// 4. The work has crashed a node, and its one retry is not due yet.
 std::optional<std::string> dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pending) {
   const auto sender = pending.getSender();
   const auto receiver = pending.getReceiver();
@@ -257,14 +302,16 @@ std::optional<std::string> dispatcher::reason_to_wait(work_id work, StoredMessag
     return fmt::format("{} wants an answer, but this node has no service {}; finish the upgrade",
                        describe(sender), sender.getService().cStr());
 
-  // Work that will run no code of the program needs no particular version.
-  if (work != 0 && outcomes_.find_park_rule(pending)) return std::nullopt;
+  // Work that will run no code of the program needs no particular version. That is true of work
+  // that a rule parks, of an abandonment, and of the cancellation of a request that has already
+  // ended.
+  if (work != no_work_id && outcomes_.find_park_rule(pending)) return std::nullopt;
   const auto [entity, handler] = find_target(pending);
   if (is_abandonment(pending) || (is_cancellation(pending) && !find_by_ticket(outbox_, pending)))
     return std::nullopt;
 
-  // If the entity may have a flow, this version must know its steps. The answer to a step that can
-  // no longer succeed needs no handler.
+  // The entity may have a flow if its type has steps. An earlier version may also have started one,
+  // which shows in an input of a step, or in a message of the framework.
   bool needs_handler = is_for_program(pending);
   const bool may_have_flow =
       entity != nullptr && (!entity->steps.empty() || is_input_of_step(pending) || !needs_handler);
@@ -273,6 +320,9 @@ std::optional<std::string> dispatcher::reason_to_wait(work_id work, StoredMessag
         outbox_.get(section::summary, owner_at(receiver))};
     if (const auto step = find_unknown_step(*entity, summary->getFlow()); !step.empty())
       return describe(receiver) + " " + unknown_step_text(step);
+
+    // A step can await an answer without a handler. The answer needs one only if the sending
+    // version had one, and the step is still running.
     if (kind_of(pending) == work_kind::answer && pending.getStep() != 0)
       needs_handler &= pending.getNeedsHandler() && may_succeed(summary->getFlow(), pending);
   }
@@ -296,14 +346,17 @@ std::optional<std::string> dispatcher::reason_to_wait(work_id work, StoredMessag
   return std::nullopt;
 }
 
+/// A message has one of three fates. It is handled now, it is set aside, or its channel waits.
 dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending) {
   auto reason = reason_to_wait(work, pending);
-  const bool has_log = !environment_.is_multi_writer();
+  // Only a service with one leader has one log, which orders the messages that are set aside.
+  const bool has_one_log = !environment_.is_multi_writer();
 
-  // A message must not overtake earlier ones to its entity that are set aside. Like the operator's
-  // command, however, an abandonment needs no upgrade. It waits only for its request.
+  // A message must not overtake the earlier messages to its entity that are set aside. The
+  // exception is an abandonment whose request is open: the operator uses it to end a flow that is
+  // stuck, so it must not get stuck too.
   const bool may_overtake = is_abandonment(pending) && find_by_ticket(outbox_, pending);
-  const bool must_keep_order = has_log && !may_overtake;
+  const bool must_keep_order = has_one_log && !may_overtake;
   if (!reason && must_keep_order && has_messages_aside(outbox_, pending.getReceiver()))
     reason = reason_of_aside(pending.getReceiver());
 
@@ -312,9 +365,10 @@ dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending)
     return ran{};
   }
 
-  // With several writers, no log would order the messages that are set aside. A full partition lets
-  // the channel wait, so that its senders feel the backpressure.
-  const bool can_set_aside = has_log && environment_.verdict(work) == crash_verdict::run &&
+  // Setting the message aside lets the channel continue. The channel waits instead if the message
+  // has crashed a node, or if too much is set aside already, so that the senders feel the
+  // backpressure.
+  const bool can_set_aside = has_one_log && environment_.verdict(work) == crash_verdict::run &&
                              environment_.aside_bytes() < environment_.limits().outbox_bytes;
   if (!can_set_aside) return waits{std::move(*reason)};
   outcomes_.note_growth();
@@ -324,8 +378,8 @@ dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending)
 
 std::string dispatcher::reason_of_aside(message::EntityAddress::Reader entity) {
   // The oldest message holds up the others. The list has at most one name.
-  for (const auto& oldest : outbox_.names(section::aside, owner_at(entity), "", 1)) {
-    auto reason = reason_to_wait(0, *stored_message{outbox_.get(section::aside, oldest)});
+  for (const auto& oldest : outbox_.names(section::aside, owner_at(entity), "", /*count_max=*/1)) {
+    auto reason = reason_to_wait(no_work_id, *stored_message{outbox_.get(section::aside, oldest)});
     if (reason) return *reason;
   }
   return "earlier messages to " + describe(entity) + " are set aside";
@@ -336,7 +390,8 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
   const stored_message procedure{outbox_.get(section::procedure, procedure_name)};
   if (!procedure.exists()) return nothing_due{};
 
-  // The procedure's cursor keeps RocksDB from reading the tombstones of the earlier messages again.
+  // Find the oldest message. The search starts behind the last handled one, because RocksDB would
+  // otherwise step over the tombstones of all handled messages each time.
   const auto names =
       outbox_.names(section::aside, owner, text_of(procedure->getJob().getAfter()), 1);
   if (names.empty()) {
@@ -350,7 +405,10 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
   const stored_message pending{bytes};
   const auto work = key_hash(environment_.service_name() + '/' + names.front());
   auto reason = reason_to_wait(work, *pending);
-  // After `entities fail`, a message from outside must not hold up the undos behind it.
+
+  // The message may still be unable to run. If an operator has failed the entity's flow, the
+  // answers to its undos may be queued behind this message, and the flow would never end. A message
+  // that does not belong to the flow is then parked, provided that its sender can be told.
   const bool may_park = is_failed_by_operator(*procedure) && is_for_program(*pending) &&
                         !is_input_of_step(*pending) &&
                         (!pending->getWantsAnswer() || outbox_.can_answer(*pending));
@@ -368,6 +426,10 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
   return ran{};
 }
 
+/// What happens if the handler throws depends on the work:
+/// - If it rejects an input of a step (not of an undo), the step fails, and the flow starts to
+///   undo.
+/// - Otherwise, the sender gets the failure as its answer, or a dead letter is stored.
 void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
   // Work that an operator has parked, or that has crashed two nodes, runs no handler.
   if (const auto rule = outcomes_.find_park_rule(pending))
@@ -381,7 +443,7 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
   } catch (...) {
     const auto cause = runner_.explain_exception(to.label());
 
-    // If a handler rejects the input of a step, the step fails, and no dead letter is needed.
+    // Failing the step is the flow's normal reaction to a rejection, and needs no dead letter.
     const bool fails_step =
         is_handler_rejection(cause.reason) && is_input_of_step(pending) && !pending.getIsUndo();
     if (fails_step) {
@@ -391,13 +453,15 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
         environment_.count(kind_of(pending), pending, "rejected");
         return;
       } catch (const rejected&) {
-        // The step has too many timers to cancel. A dead letter keeps the channel moving.
+        // Failing the step cancels its timers, which may exceed the limits of one transaction.
+        // Store a dead letter instead, so that the channel keeps moving.
       }
     }
 
     if (cause.reason != message::Reason::INTERNAL_ERROR)
       return outcomes_.fail(work, pending, failure_kind::rejected, cause.text, cause.code);
-    // Only operators see a dead letter, whereas the sender may show its answer to a client.
+    // The exception is a bug, and its text may reveal internals. A dead letter gets the text, since
+    // only operators see it. An answer does not, since the sender may pass it on to a client.
     outcomes_.fail(work, pending, failure_kind::internal_error,
                    pending.getWantsAnswer() ? cause.text
                                             : "internal error: " + rejection_from_exception().text);
@@ -407,7 +471,8 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
 bool dispatcher::speculate(speculation& ahead, work_id work, StoredMessage::Reader pending) {
   const auto to = find_target(pending);
 
-  // A message that would be set aside or parked may crash its handler.
+  // Run ahead only what handle() will run. The handler of a message that must wait, or that will be
+  // parked, might misread the message or crash the node.
   if (to.handler == nullptr || reason_to_wait(work, pending)) return false;
   if (has_messages_aside(outbox_, pending.getReceiver())) return false;
   if (outcomes_.find_park_rule(pending)) return false;
@@ -428,13 +493,15 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
   const auto stored = outbox_.get(part, name);
   if (!stored) return nothing_due{};
   const std::string bytes{*stored};  // The handler may replace the record.
+  // A reply that is kept for a client is due when it expires.
   const stored_message timer{bytes};
   const auto due_ms = part == section::reply
                           ? timer->getCreatedMillis() + environment_.limits().reply_retention_ms
                           : timer->getDueMillis();
   if (due_ms > records_.now_ms()) return nothing_due{};
 
-  // Only sweeps and the expiry of replies are certain to free space.
+  // A node that is short of space runs only what is certain to free some: the sweep of a cleared
+  // table's rows, and the expiry of a reply.
   const bool is_sweep =
       part == section::procedure && timer->getJob().getKind() == message::Job::Kind::SWEEP_TABLE;
   if (only_reclaims && !is_sweep && part != section::reply) return nothing_due{};
@@ -447,7 +514,9 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
     outcomes_.note_reclaiming();
     outbox_.erase(part, name);
   } else {
-    // An approval that was set aside precedes its timeout, once this version can handle it.
+    // Suppose that an entity waits for an approval, with a timer as its timeout. The approval has
+    // come in time, but was set aside until an upgrade. It must run before the timer, which stays
+    // due, and fires in a later request.
     if (has_run(resume_entity(owner_at(timer->getReceiver())))) return ran{};
     const auto work = work_of_timer(environment_.service_name(), name, timer->getCreatedMillis());
     if (auto reason = reason_to_wait(work, *timer)) return waits{std::move(*reason)};
@@ -469,15 +538,17 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
   if (is_continuation(pending))
     return runner_.continue_flow({*to.entity, key, work}, pending, is_replayed(pending));
 
-  // The answer to a step has lost its handler in this version, so the step cannot use it.
+  // The version that sent the message had a handler for its answer, but this version has none. The
+  // step continues without it.
   if (to.handler == nullptr && is_for_program(pending) && pending.getNeedsHandler())
     return runner_.skip({*to.entity, key}, pending, "this version lacks the answer's handler");
 
   const auto answered = pending.getAnswer();
   const auto empty_type = capnp::typeId<message::Empty>();
   const auto reply_type = to.handler != nullptr ? to.handler->reply.getProto().getId() : empty_type;
-  // An answer handler that declares no reply type accepts any reply. A version that had no reply
-  // yet yields the default values.
+  // An answer carries the reply of the other entity, which must have the type that the handler
+  // expects. The reply of a child flow that has failed is in a field of its own. If the handler or
+  // the other entity declares no reply type, the handler gets a reply with default values.
   const auto reply_bytes =
       answered.isReply() ? answered.getReply() : pending.getChildFlow().getReply();
   const bool has_reply =
@@ -489,7 +560,8 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
                     to.handler->name(), describe(pending.getSender()))};
 
   // Run the handler. For an answer, it also gets the reply or the rejection.
-  detail::check_entity_key(key);  // A fan-out takes the keys from rows.
+  // The key may be invalid, because a fan-out takes its receivers' keys from the rows of a table.
+  detail::check_entity_key(key);
   const stored_record<capnp::AnyPointer> body{
       pending.hasBody() ? record_bytes{text_of(pending.getBody())} : std::nullopt};
   const stored_record<capnp::AnyPointer> answer_reply{has_reply ? record_bytes{text_of(reply_bytes)}
@@ -522,7 +594,8 @@ const detail::receiver_info& dispatcher::any_entity(std::string_view name) {
   return *missing_entity_;
 }
 
-/// After a refusal, the request stays open, and its sender waits for the reply.
+/// Cancels the open request that `pending` names, if it has not ended. The entity may refuse by
+/// throwing `rejected`. That is no failure: the request stays open, and will get its reply.
 void dispatcher::on_cancellation(const entity_run& entity, StoredMessage::Reader pending,
                                  canceller by) try {
   const stored_record<message::OpenRequest> request{find_by_ticket(outbox_, pending)};
@@ -532,6 +605,8 @@ void dispatcher::on_cancellation(const entity_run& entity, StoredMessage::Reader
   if (!is_handler_rejection(rejection_from_exception().reason)) throw;
 }
 
+/// Fails the flow that serves the request that `pending` names, because an operator has abandoned
+/// the flow of the request's sender.
 void dispatcher::on_abandonment(StoredMessage::Reader pending) {
   const auto child = pending.getReceiver();
   const stored_record<message::OpenRequest> request{find_by_ticket(outbox_, pending)};
@@ -556,8 +631,9 @@ bool dispatcher::fail_entity(std::string_view entity, std::string_view key, std:
   const stored_record<message::EntitySummary> summary{
       outbox_.get(section::summary, owner_name(entity, key))};
 
-  // A flow that is already undoing may only be held up by messages that are set aside. The
-  // operator's first command then leaves the flow alone, and just lets those messages be parked.
+  // A flow that is already undoing may be healthy, and only be held up by messages that are set
+  // aside. The operator's first command then leaves the flow alone, and just lets those messages be
+  // parked. A second command, or one that abandons, fails the flow itself.
   const bool is_first_command = procedure.exists() && !is_failed_by_operator(*procedure);
   const bool only_frees_undos = is_first_command && !abandons &&
                                 summary->getFlow().getPhase() == message::Flow::Phase::UNDOING &&
@@ -567,7 +643,8 @@ bool dispatcher::fail_entity(std::string_view entity, std::string_view key, std:
     if (!has_failed) return false;
   }
 
-  // The mark lets resume_entity() park the messages that still cannot be handled.
+  // Record the command in the resume procedure. From now on, resume_entity() parks the messages
+  // that cannot be handled, instead of waiting for an upgrade.
   if (procedure.exists())
     outbox_.put(section::procedure, procedure_name, edited_copy(*procedure, [&](auto changed) {
                   changed.setFailure(shortened(reason));
@@ -580,8 +657,9 @@ void dispatcher::close_request(message::EntityAddress::Reader address, const std
   const entity_run entity{any_entity(address.getName().cStr()), text_of(address.getKey()),
                           key_hash(owner_at(address) + id)};
 
-  // Try with the entity's handler first, unless that has crashed a node. If it throws, the request
-  // ends without it.
+  // The request must end in any case. The first round runs the entity's handler for cancellations,
+  // unless that has crashed a node. If the handler throws, the second round ends the request
+  // without running any code of the program.
   for (const auto by : {canceller::human_operator, canceller::discard}) {
     try {
       const bool runs_handler = by != canceller::discard;
@@ -589,6 +667,7 @@ void dispatcher::close_request(message::EntityAddress::Reader address, const std
       runner_.cancel_request(entity, id, reason, by);
       return;
     } catch (...) {
+      // Nobody receives this rejection, so only the side effects of the conversion matter.
       (void)runner_.explain_exception("the handler of a cancellation");
     }
   }
@@ -597,10 +676,10 @@ void dispatcher::close_request(message::EntityAddress::Reader address, const std
 // -- Dead letters
 
 void dispatcher::handle_again(StoredMessage::Reader letter) {
-  if (auto reason = reason_to_wait(0, letter)) throw rejected{*reason};
+  if (auto reason = reason_to_wait(no_work_id, letter)) throw rejected{*reason};
   const auto to = find_target(letter);
   try {
-    run_message(to, letter, 0);
+    run_message(to, letter, no_work_id);
   } catch (...) {
     throw inner_rejection{runner_.explain_exception(to.label())};
   }
@@ -609,6 +688,8 @@ void dispatcher::handle_again(StoredMessage::Reader letter) {
 void dispatcher::skip(StoredMessage::Reader letter, std::string_view reason) {
   const entity_run entity{any_entity(letter.getReceiver().getName().cStr()),
                           text_of(letter.getReceiver().getKey())};
+  // A cancellation still ends its request. If a flow or the entity waits for any other letter, it
+  // stops waiting.
   if (is_cancellation(letter))
     on_cancellation(entity, letter, canceller::discard);
   else if (!is_abandonment(letter) && is_tracked(letter))

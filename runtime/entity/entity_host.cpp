@@ -72,7 +72,8 @@ const detail::handler_info* entity_host::find_handler(const work_type& work) con
   const bool is_answer = work.kind == work_kind::answer;
   if (const auto* own = receiver->find(work.type, is_answer)) return own;
 
-  // A step awaits its answers without a handler, but the message's receiver knows the type.
+  // An answer that only a step awaits has no handler in its own entity type. The type's name is
+  // still known to the handler that received the original message, so search all receivers.
   const bool is_for_step =
       (is_answer || work.kind == work_kind::fan_out) && !receiver->steps.empty();
   if (!is_for_step) return nullptr;
@@ -99,9 +100,10 @@ std::size_t entity_host::message_bytes_max() const {
   return std::min<std::size_t>(1u << 20, frame_bytes_ / 32);
 }
 
-/// With several writers, no election keeps a second replica from running the same work. Suppose
-/// that a message has frozen a, and that b has taken over and is frozen too. The restarted a cannot
-/// tell b from a dead node, and so waits until b would have aborted and reported.
+/// A service with several writers waits longer before it retries work that has crashed a node.
+/// Suppose that a handler hangs on node a, which aborts and restarts. No election keeps node b from
+/// running the same work meanwhile, so b may be hanging too. Node a cannot tell that from a dead
+/// node, and so waits until b would have aborted and reported the second crash.
 crash_verdict entity_host::verdict(const hosted_service& owner, work_id work) const {
   const auto extra_wait = owner.is_multi_writer ? node_->timing.handler_timeout() : duration{};
   return node_->crashes->verdict(work, *node_->ports.clock, extra_wait);

@@ -1,3 +1,21 @@
+// A transaction has three phases:
+//
+// 1. run() calls the program's code. The code calls back into add_outgoing(), cancel(), table() and
+//    open_request(), which only *stage* changes in this object. The step_runner then decides how
+//    the entity's flow continues.
+// 2. check_result() serializes the staged messages, and throws if anything exceeds a limit.
+// 3. commit() writes the state, and then the framework's own records.
+//
+// Terms:
+// - A *send* is a staged message to an entity, or to an *effect*, which calls an outside system. A
+//   *fan-out* is a send to every entity that the rows of a table name.
+// - The result of a send returns as a message, the *answer*. While the entity awaits an answer, it
+//   stores a *note* of the send (awaited_sends.hpp).
+// - A *flow* is a saga of *steps*. A send carries the number of its step and its *position* among
+//   that step's sends, from 1. Both are 0 outside steps.
+// - The *summary* is the record with the entity's flow, its tables and its count of open requests.
+//   The names of the entity's other records begin with owner(), its type and key.
+// - A *procedure* is stored background work, for changes that exceed one log entry.
 #include "runtime/entity/entity_transaction.hpp"
 
 #include "runtime/core/records/erased_text_check.hpp"
@@ -99,6 +117,8 @@ message::EntitySummary::Reader entity_transaction::summary() {
   return **summary_;
 }
 
+/// Counts a change of `bytes` against the handler's budget, with an estimate for the names and
+/// addresses of its records. Throws if the budget is exhausted.
 void entity_transaction::charge_change(std::size_t bytes) {
   bytes += message_overhead_bytes + 3 * run_.key.size();
   request_budget::current()->charge_change(bytes);
@@ -107,6 +127,7 @@ void entity_transaction::charge_change(std::size_t bytes) {
 
 // -- Running the handler
 
+/// Returns the entity's flow, which is loaded at the first call.
 step_runner& entity_transaction::flow() {
   if (steps_) return *steps_;
   const auto stored = summary().getFlow();
@@ -126,7 +147,8 @@ staged_requests& entity_transaction::requests() {
 }
 
 void entity_transaction::run(kj::FunctionParam<void()> code) {
-  // The marks of a message belong to its sender, and matter only in the answer.
+  // A message carries the step and the ticket of its sender. They refer to this entity only if the
+  // input is its own: an answer, a timer or a continuation. Handling an answer ends its note.
   const auto input = input_.pending;
   const bool is_own = input.hasReceiver() && kind_of(input) != work_kind::message;
   if (is_own && input.getTicket() != 0) answered_note_ = note_name(owner(), input);
@@ -150,6 +172,8 @@ void entity_transaction::run(kj::FunctionParam<void()> code) {
   check_result();
 }
 
+/// Detects a handler that reads a text of its state after it has overwritten that text. Runs only
+/// in tests and simulations; see erased_text_check.
 void entity_transaction::check_texts() {
   // Collect the stored texts that the handler may have overwritten.
   erased_text_check texts;
@@ -243,8 +267,9 @@ void entity_transaction::cancel_effect(std::string_view sent) {
 }
 
 void entity_transaction::cancel_requests(std::uint64_t type, std::string_view name) {
-  // The name of a note is a prefix of fixed length, with the step, followed by the type and name.
-  // Without steps, all notes have the same prefix, and so the scan can be narrower.
+  // The name of a note is OWNER, STEP, POSITION, TYPE and NAME. Without a flow, the step and the
+  // position are 0, so the scan can select the type and the name. With a flow, it must read all
+  // notes of the entity, and compare what follows the position.
   const auto outside_steps = note_prefix(owner(), 0, 0);
   const auto wanted = timer_name("", type, name) + '\0';
   for (auto& note : stored_names(section::awaited, steps_ ? owner() : outside_steps + wanted)) {
@@ -262,7 +287,8 @@ void entity_transaction::cancel(capnp::StructSchema type, std::string_view name,
   const auto record_name = timer_name(owner(), id, name);
   const auto effects = stored_names(section::sent, record_name + '\0');
 
-  // A call that could never cancel anything is a bug of the program.
+  // Throw if nothing of this type could ever be cancelled, which is a bug of the program. A request
+  // can be cancelled only if this entity awaits its answer.
   const bool has_answer = steps_ || entity_.find(id, /*is_answer=*/true) != nullptr;
   const bool may_be_effect = sends.has_effects || !effects.empty();
   const bool may_be_request = sends.has_requests && has_answer;
@@ -302,11 +328,13 @@ void entity_transaction::claim(kj::FunctionParam<std::optional<step_tag>(bool)> 
     each.is_dropped = !tag;
     each.tag = tag.value_or(step_tag{});
 
-    // Only a timer outside any step is left.
+    // The rest concerns only a timer that the flow has assigned to no step.
     if (!each.is_timer() || each.tag.step != 0) continue;
     const auto name = timer_name(owner(), each.type.getProto().getId(), each.name);
     if (!tag) timers_.erase(name);
-    // A request that extends a step's timeout must not end the step's wait.
+    // Suppose that a step waits with a timeout, and that a request sets this timer again to extend
+    // it. The new timer inherits the old one's step, which would otherwise have nothing left to
+    // wait for, and would end.
     const stored_message replaced{records_.get(section::timer, name)};
     each.tag = {.step = replaced->getStep(), .is_undo = replaced->getIsUndo()};
   }
@@ -323,8 +351,8 @@ bool entity_transaction::awaits_answer(std::uint64_t step, std::uint32_t after) 
 
   // One note may be that of the answer being handled, so two are enough to decide.
   const key_range notes{note_prefix(owner(), step, after + 1ull),
-                        note_prefix(owner(), step + 1, 0)};
-  return std::ranges::any_of(records_.names(section::awaited, notes, 2),
+                        note_prefix(owner(), step + 1, /*position=*/0)};
+  return std::ranges::any_of(records_.names(section::awaited, notes, /*count_max=*/2),
                              [this](const std::string& name) { return name != answered_note_; });
 }
 
@@ -350,19 +378,21 @@ void entity_transaction::cancel_timers_of(std::uint64_t step) {
       cancel_timer(name);
 }
 
-/// Procedures cancel the work of a step, which may be more than one transaction can change.
+/// Only schedules a procedure, because a step may have more effects than one transaction can
+/// cancel.
 void entity_transaction::cancel_effects_of(std::uint64_t step, std::uint32_t through) {
-  if (through > 0 && awaits_answer(step, 0))
+  if (through > 0 && awaits_answer(step, /*after=*/0))
     cancellation_procedures_[message::Job::Kind::CANCEL_EFFECTS] = {step, through};
 }
 
-/// Without the deadline, a mail about a failed charge would delay the refund for as long as the
-/// mail server is down.
 void entity_transaction::cancel_requests_of(std::uint64_t step, std::uint32_t through) {
   constexpr std::int64_t parting_effect_ms = 60'000;
-  if (through > 0 && awaits_answer(step, 0))
+  if (through > 0 && awaits_answer(step, /*after=*/0))
     cancellation_procedures_[message::Job::Kind::CANCEL_SENDS] = {step, through};
 
+  // Suppose that a handler learns that a charge has failed, starts an effect that mails the
+  // customer, and fails the step. The mail still leaves, but the undos wait for its answer. It gets
+  // a deadline, or a mail server that is down would delay the refund indefinitely.
   for (auto& each : outgoing_) {
     const bool is_of_step = each.tag.step == step && each.tag.position <= through;
     if (each.is_for_effect && is_of_step && each.due_ms == 0)
@@ -376,8 +406,9 @@ std::string entity_transaction::served_request() {
 
 // -- Open requests
 
-/// The record of a message keeps everything that its answer needs. A client's request is kept only
-/// for an operator to see, and only if it is small.
+/// Keeps the handler's request open, and returns its id. The record of a request from an entity is
+/// a copy of its message, which the answer will need. The body of a client's call is stored only so
+/// that an operator can see it, and only if it is small.
 std::string entity_transaction::open_request() {
   constexpr std::size_t shown_words_max = 128;
   auto id = input_.request_id.empty() ? sortable_hex(records_.next_serial()) : input_.request_id;
@@ -392,7 +423,8 @@ std::string entity_transaction::open_request() {
     // A client's call has no stored message, so write what find_late_reply() checks.
     set_address(open.initReceiver(), {environment_.service_name(), entity_.name}, run_.key);
     open.getRequest().setCaller(input_.call->getCaller());
-    open.getRequest().getCaller();  // Also for an anonymous client.
+    // This creates the field even for an anonymous client. Its presence marks a client's request.
+    open.getRequest().getCaller();
     open.getRequest().setFingerprint(input_.fingerprint);
 
     if (run_.body.targetSize().wordCount > shown_words_max) return;
@@ -484,7 +516,8 @@ std::size_t entity_transaction::prepare(staged_message& staged) {
                limits.message_bytes);
   staged.body = to_bytes(*staged.builder);
 
-  // A struct that was copied from a newer state could otherwise block the channel forever.
+  // During an upgrade, a handler may copy a struct that a newer version has stored into a message.
+  // A receiver waits until it knows all fields of a message, which might be never.
   const stored_record<capnp::AnyPointer> body{staged.body};
   if (const auto unknown = find_unknown_field(staged.type, *body); !unknown.empty())
     throw unknown_field_error{entity_.name + " sends a message with " + unknown +
@@ -503,7 +536,8 @@ std::size_t entity_transaction::prepare(staged_message& staged) {
   if (input_.call && staged.table != 0)
     check_room_for_fan_out(records_, staged.table, staged.body.size());
 
-  // A send whose answer is awaited also gets a note.
+  // Estimate the changes generously. A send whose answer is awaited writes a second record, its
+  // note, and each record may repeat the keys and the name.
   const std::size_t record_count = staged.tag.position != 0 || staged.may_stay_open ? 2 : 1;
   return staged.body.size() +
          record_count * (3 * (staged.key.size() + staged.name.size() + run_.key.size()) +
@@ -591,6 +625,8 @@ void entity_transaction::commit_cancellations() {
     start_cancelling(records_, kind, last.step, [&, through = last.position](auto procedure) {
       set_address(procedure.initSender(), {environment_.service_name(), entity_.name}, run_.key);
       procedure.setPosition(through);
+      // Only an operator's command has no input and runs no code. It repeats the cancellations that
+      // were sent before.
       procedure.getJob().setRepeats(input_.runs_no_code && !input_.pending.hasReceiver());
     });
 }
@@ -625,17 +661,20 @@ void entity_transaction::fill(const staged_message& staged,
   sent.setBackoffMillisMax(staged.backoff_ms_max);
   if (staged.due_ms != 0) sent.setDueMillis(staged.due_ms);
 
-  // The limit of a trace's depth also limits the sends of one handler that continue the trace.
+  // Only the first sends of a handler continue its trace, so that the trace stays readable.
   const auto position = &staged - outgoing_.data();
   if (auto trace = trace_of_new_work(); trace && position < trace_context::depth_max) {
-    // A timer that sets itself again only links to its trace, which would otherwise never end. A
-    // step that polls is still a part of its flow's trace, until the trace is too deep.
+    // A periodic timer sets itself again for ever, and would make an endless trace. The new timer
+    // therefore starts a trace of its own, with a link to this one. A timer with which a step polls
+    // stays in the flow's trace.
     const bool repeats_timer = staged.is_timer() && input_.pending.getType() == type &&
                                kind_of(input_.pending) == work_kind::timer;
     trace.is_link = repeats_timer && staged.tag.step == 0;
     sent.setTrace(data_of(trace.encode()));
   }
 
+  // A step awaits the end of a fan-out like an answer. The id of a step's effect follows from the
+  // flow, so that it is the same after a restore.
   if (is_in_step && staged.table != 0)
     sent.setPurpose(message::StoredMessage::Purpose::END_OF_FAN_OUT);
   if (is_in_step && staged.is_for_effect)
@@ -669,8 +708,9 @@ void entity_transaction::commit_message(const staged_message& staged, transactio
   }
 }
 
-/// Also writes an unchanged summary after a change of a row, because the commit hook learns from
-/// the summary's key which entity's watchers to notify.
+/// Stores the entity's summary, or erases it if it is empty. A change of a row writes the summary
+/// even if its content is the same, because the key of that write tells the node which entity's
+/// watchers to notify.
 void entity_transaction::commit_summary() {
   const bool has_changes = (requests_ && requests_->has_changes()) || run_.state.was_erased() ||
                            (steps_ && steps_->has_changes()) ||

@@ -1,3 +1,14 @@
+// A *flow* is an entity's saga. Its *functions* are the program's code for each step, for each
+// undo, and finished(). A transaction never calls one directly. It only marks the next function as
+// *due*, under a new *due number*, and 0 means that none is due.
+//
+// handle() runs a handler, and then run_series() runs one due function after the other, until the
+// flow waits for something. A continuation carries the due number in its field `step`, and the
+// length of the series so far in `attempts`.
+//
+// A flow is *abandoned* if it ends with a step that may have acted and was not undone. A dead
+// letter then tells the operator. A *child* is a flow that a step of its *parent* has started by a
+// request.
 #include "runtime/entity/handler_runner.hpp"
 
 #include "runtime/core/records/key_hash.hpp"
@@ -27,7 +38,8 @@ std::string describe_abandonment(outbox& records, const entity_run& entity,
 
   const stored_message request{records.get(
       section::request, owner_name(entity.type.name, entity.key) + flow.getRequest().cStr())};
-  // A parent undoes the step of an abandoned child, so a refund by hand could be the second one.
+  // If the flow has a parent, that parent may still undo the step that has started this flow. The
+  // operator must not refund by hand what the parent is about to refund.
   const auto advice =
       request->getWantsAnswer()
           ? fmt::format(
@@ -73,7 +85,8 @@ transaction_result handler_runner::transact(const entity_run& entity, const hand
 
   state_bytes_ += result->state_bytes;
   on_commit_(*result);
-  // A blocked flow chooses no function. Its continuation waits for the next version.
+  // The flow contains a step that this version lacks, and so has no due function. The continuation
+  // waits like any message that needs an upgrade, and then lets the flow go on.
   if (result->is_blocked) send_continuation(entity, no_function);
   return std::move(*result);
 }
@@ -97,11 +110,12 @@ transaction_result handler_runner::handle(const entity_run& entity, const handle
                     : transact(entity, input, run, body);
 
   // The handler may have started or ended a step.
-  run_series(entity, {result.due_number, start_bytes, input.call});
+  run_series(entity,
+             {.due_number = result.due_number, .start_bytes = start_bytes, .call = input.call});
   return result;
 }
 
-/// After an exception, the request commits the span together with the answer or the dead letter.
+/// A handler that throws gets its span too. It is committed with the answer or the dead letter.
 transaction_result handler_runner::transact_in_span(const entity_run& entity, handler_input input,
                                                     detail::invocation& run,
                                                     transaction_body& body) {
@@ -139,6 +153,10 @@ void handler_runner::run_series(const entity_run& entity, function_series series
   }
 }
 
+/// If the function throws, one of three things happens:
+/// - An overload during a client's call rejects that whole call.
+/// - A rejection by a step's function fails the step, and the undos begin.
+/// - Anything else stops the flow, and stores a dead letter.
 std::uint64_t handler_runner::run_function(const entity_run& entity, const function_series& series,
                                            bool is_replay) try {
   constexpr std::uint32_t functions_max = 10'000;  // finished() may start the steps again.
@@ -174,7 +192,7 @@ std::uint64_t handler_runner::run_function(const entity_run& entity, const funct
   if (is_replay) throw inner_rejection{cause};
   const auto step =
       shown_step_name(entity.type, current_step_of(summary_of(entity)->getFlow()).getName().cStr());
-  add_dead_continuation(entity, series.due_number, series.due_number,
+  add_dead_continuation(entity, /*work=*/series.due_number, series.due_number,
                         fmt::format("{} has thrown, and the flow waits: {}",
                                     describe_function(due, step), rejection_from_exception().text));
   return 0;
@@ -188,7 +206,8 @@ void handler_runner::write_continuation(const entity_run& entity, std::uint64_t 
   out.setStep(due_number);
 }
 
-/// The letter names no function, so discarding it changes no flow, and causes no further letter.
+/// The letter only informs the operator. It names no function, so that discarding it changes no
+/// flow, and causes no further letter.
 void handler_runner::report_abandonment(const entity_run& entity, std::uint64_t due_number,
                                         std::string_view text) {
   if (!text.empty())
@@ -240,7 +259,8 @@ void handler_runner::skip(const entity_run& entity, message::StoredMessage::Read
           return;
         }
 
-        // Skip the function, if it is still due. Nobody else will reply for a flow that ends so.
+        // Skip the function, if it is still due. If that was finished(), which usually replies to
+        // the flow's request, close the request instead.
         if (flow.due_number() != pending.getStep()) return;
         flow.skip_due(run, std::string{reason}, code);
         if (flow.has_ended())
@@ -296,7 +316,7 @@ void handler_runner::cancel_request(const entity_run& entity, const std::string&
   if (by == canceller::discard)
     send_continuation(entity, result.due_number);
   else
-    run_series(entity, {result.due_number, start_bytes});
+    run_series(entity, {.due_number = result.due_number, .start_bytes = start_bytes});
 }
 
 bool handler_runner::fail_entity(const entity_run& entity, std::string_view reason, bool abandons) {
@@ -318,8 +338,9 @@ bool handler_runner::fail_entity(const entity_run& entity, std::string_view reas
   return has_flow || has_requests;
 }
 
-/// A request that the entity has forgotten makes an erase() in finished() throw. Once that request
-/// has ended, a replay of finished() succeeds, and replies to the flow's own request.
+/// Suppose that finished() erases the entity, while a request that the entity has forgotten is
+/// still open. erase() then throws, and the flow is stuck. Closing the other requests repairs that.
+/// The flow's own request stays open, so that a replay of finished() can still reply to it.
 bool handler_runner::close_requests_beside_ended_flow(const entity_run& entity,
                                                       std::string_view reason) {
   const auto summary = summary_of(entity);
@@ -332,8 +353,9 @@ bool handler_runner::close_requests_beside_ended_flow(const entity_run& entity,
   return true;
 }
 
-/// An earlier step may still await a child that has refused the cancellation by next(). An undo
-/// that the operator has not given up keeps its children.
+/// Passes an operator's abandonment on to the child flows that have not answered. Any step may have
+/// such a child, because a child can refuse to be cancelled when its step ends. The children of a
+/// running undo are left alone, since the operator has not given that undo up.
 void handler_runner::abandon_children(const entity_run& entity, std::string_view reason) {
   const auto summary = summary_of(entity);
   for (const auto step : summary->getFlow().getSteps())

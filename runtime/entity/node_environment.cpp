@@ -1,3 +1,11 @@
+// Most functions only forward to the entity_host. The rest of the file handles *reports*: log
+// lines, spans and timings, which must appear only if their request is committed.
+//
+// 1. report_after_commit() keeps a report in memory, under a *token* that identifies the request.
+// 2. The request writes the token to a record.
+// 3. When this node applies that record, publish_committed_reports() publishes the reports.
+//
+// If the request is never committed, drop_old_reports() eventually frees them.
 #include "runtime/entity/node_environment.hpp"
 
 #include "runtime/entity/work/stored_record.hpp"
@@ -72,7 +80,8 @@ std::size_t bytes_of_report(const work_report& report) {
   return bytes;
 }
 
-/// Tokens follow the monotonic clock, and so tell the age of their reports.
+/// Returns the lowest token that can be drawn at `time`. Tokens follow the monotonic clock, so that
+/// a token also tells the age of its reports.
 std::uint64_t first_token_at(time_point time) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(time.time_since_epoch().count(), 0));
 }
@@ -97,9 +106,10 @@ void drop_old_reports(const entity_host& host) {
 }  // namespace
 
 dispatch_limits node_environment::limits() const {
-  return {host_.message_bytes_max(), host_.handler_bytes_max(),
-          detail::service_access::outbox_bytes_max(owner_.definition),
-          detail::service_access::reply_retention(owner_.definition).count()};
+  return {.message_bytes = host_.message_bytes_max(),
+          .handler_bytes = host_.handler_bytes_max(),
+          .outbox_bytes = detail::service_access::outbox_bytes_max(owner_.definition),
+          .reply_retention_ms = detail::service_access::reply_retention(owner_.definition).count()};
 }
 
 const detail::receiver_info* node_environment::find_entity(std::string_view name) const {
@@ -145,7 +155,8 @@ bool node_environment::checks_texts() const {
   return host_.node().is_simulated();
 }
 
-/// Measures the handler if its time decides whether it gets a thread.
+/// Runs `handler`. In a service with parallel entities, also records its run time, by which
+/// speculation decides whether the handler is slow enough to be worth a thread.
 void node_environment::run_timed(const char* label, kj::FunctionParam<void()>& handler) {
   if (speculation() == nullptr) {
     handler();

@@ -1,3 +1,13 @@
+// The order of events, starting on the event loop:
+//
+// 1. commit() is called at a handler's turn. If that handler has not run yet, start_wave() collects
+//    it and its successors, as one early_run each.
+// 2. run_wave() runs them on several threads, while the loop waits. Each reads the records through
+//    a recording_view, which remembers the results.
+// 3. Back on the loop, each later commit() validates one early_run, and writes its changes.
+//
+// A *slice* is the time for which the loop executes requests before it does other work. A *serial*
+// is a number that is unique in a partition, from which handlers draw ids.
 #include "runtime/entity/speculation.hpp"
 
 #include "runtime/core/coverage.hpp"
@@ -18,9 +28,11 @@ namespace {
 
 /// Waking a thread takes about 30 us, and so does waking the event loop afterwards.
 constexpr duration slow_handler_time = std::chrono::microseconds{60};
-/// At the end of a wave, each thread idles for half a handler on average.
+/// At the end of a wave, the threads wait for the slowest, on average for half a handler. With this
+/// many handlers for each thread, that loss is small.
 constexpr std::size_t wave_handlers_per_thread = 8;
-/// The handlers of a wave divide the budget of one handler. Smaller shares would often not suffice.
+/// A wave's handlers share the memory budget of a single handler. This is the smallest useful
+/// share, and so limits the size of a wave.
 constexpr std::size_t budget_share_bytes_min = 128u << 10;
 
 /// Returns the call or the stored message that causes a handler to run.
@@ -47,7 +59,8 @@ class recording_view final : public request_view_base {
     base_ = &current;
     mutex_ = nullptr;
 
-    // Nearly every handler moves the serial, so comparing it would fail most runs.
+    // The stored serial is exempt. Nearly every handler changes it, so most validations would fail.
+    // draw_serial() keeps the numbers unique instead.
     const auto serial_key = hidden_key{partition().index, section::serial, ""}.stored();
     for (const auto& [key, value] : records_) {
       const auto stored = current.get(key);
@@ -108,10 +121,10 @@ class recording_view final : public request_view_base {
   }
 
   record_view* base_;
-  std::mutex* mutex_;  ///< Null after validate().
-  std::string hidden_;
-  std::map<std::string, std::optional<std::string>> records_;
-  std::vector<range_read> ranges_;
+  std::mutex* mutex_;   ///< Null after validate().
+  std::string hidden_;  ///< The key of the timer that hide_timer() has hidden, or empty.
+  std::map<std::string, std::optional<std::string>> records_;  ///< The results of get().
+  std::vector<range_read> ranges_;                             ///< The results of ordered_keys().
   memory_charge charge_;
 };
 
@@ -138,8 +151,10 @@ class speculation::early_run {
 
   const char* label() const { return input_.handler->label; }
 
-  /// Keeps no exception but a rejection. A limit may be due to the small `bytes_max`, and a
-  /// kj::Exception aborts the process unless the thread that has thrown it also destroys it.
+  /// Runs the handler, on any thread. A rejection is kept for the handler's turn. After any other
+  /// exception, the handler runs again at its turn, for two reasons. It may have hit a limit only
+  /// because its share `bytes_max` is small. And a kj::Exception must be destroyed by the thread
+  /// that has thrown it.
   void execute(std::size_t bytes_max) try {
     has_started = true;
     const work_scope scope{*wave_.host_.node().ports.crash_recorder, work};
@@ -203,7 +218,9 @@ speculation::speculation(const entity_host& host, time_point slice_end,
       outer_(std::exchange(host.current_speculation(), this)),
       slice_end_(slice_end),
       look_ahead_(std::move(look_ahead)) {
-  if (outer_ != nullptr) outer_->wave_.clear();  // This object might repeat its serial numbers.
+  // This object knows nothing of the serials that the outer wave has drawn, and might draw the same
+  // ones. The outer wave's results are therefore discarded.
+  if (outer_ != nullptr) outer_->wave_.clear();
 }
 
 speculation::~speculation() {
@@ -226,9 +243,9 @@ bool speculation::is_worth_a_thread(const entity_run& entity, const handler_inpu
   if (!entity.type.is_parallel || input.handler == nullptr) return false;
   if (host_.handler_time(input.handler->label) < slow_handler_time) return false;
 
-  // Work that has crashed a node runs alone. Otherwise a handler that hangs while it holds a lock
-  // of the program could get an innocent handler, which waits for that lock, blamed twice and
-  // parked.
+  // Work that has crashed a node runs alone. Suppose that it hangs while it holds a lock of the
+  // program. Another handler of the wave would wait for that lock, be blamed for the stall too, and
+  // be parked the second time.
   if (host_.node().crashes->has_crashed(entity.work)) return false;
 
   // An early_run passes only a body to its handler, which is not enough for an answer.
@@ -241,7 +258,8 @@ bool speculation::is_worth_a_thread(const entity_run& entity, const handler_inpu
 
 bool speculation::add(const entity_run& entity, const handler_input& input) {
   if (input.handler == nullptr) return false;
-  if (entity.work == 0) return add(entity, input, current_work());  // The request whose turn it is.
+  // Without a work id, this is the client's request that the event loop is executing now.
+  if (entity.work == 0) return add(entity, input, current_work());
   return add(entity, input,
              running_work::of_background(input.handler->label, entity.work, entity.key));
 }
@@ -274,8 +292,6 @@ bool speculation::add(message::Request::Reader request) {
   return add({*entity, key}, input_of_call(call, handler), work);
 }
 
-/// Any transaction of an entity uses up that entity's run, whose now_ms() would be too early
-/// afterwards. The runs before it belong to requests that did not need their handlers.
 std::optional<transaction_result> speculation::commit(const entity_run& entity,
                                                       const handler_input& input, outbox& records,
                                                       capnp::MessageBuilder& reply) {
@@ -283,6 +299,9 @@ std::optional<transaction_result> speculation::commit(const entity_run& entity,
   if (input.handler != nullptr && find(entity) == wave_.end()) start_wave(entity, input, records);
   const auto found = find(entity);
   if (found == wave_.end()) return std::nullopt;
+  // Take the entity's run out of the wave, even if this transaction is not the expected one. The
+  // run's time would be earlier than this transaction's, and time must not go back for an entity.
+  // The runs ahead of it are dropped too: their turns have passed without a handler.
   const auto run = std::move(*found);
   wave_.erase(wave_.begin(), found + 1);
   return run->commit(input, records, reply);
@@ -316,7 +335,8 @@ static void measure_this_thread(thread_clocks& threads) {
   if (::pthread_getname_np(::pthread_self(), name, sizeof name) == 0) threads.add_this_thread(name);
 }
 
-/// After the end of the slice, each thread starts only its first handler.
+/// Runs the wave's handlers in parallel, and waits for them. Once the slice is over, each thread
+/// starts only its first handler, so that the event loop is not held up for long.
 void speculation::run_wave() {
   const auto& ports = host_.node().ports;
   const auto run = [&, event_loop = ::pthread_self()](std::size_t item) {

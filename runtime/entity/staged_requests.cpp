@@ -1,3 +1,10 @@
+// During the handler, open(), add_reply() and close() only record what happens, in `opened_id_` and
+// `endings_`. commit() then writes the records.
+//
+// A request comes either from a client, and then names a *caller*, or from another entity, which
+// identifies it by a *ticket*, and gets the result as an *answer*. If the request has started a
+// *flow* (a saga), it stays open until that flow has finished or undone itself. The sender is then
+// the flow's *parent*.
 #include "runtime/entity/staged_requests.hpp"
 
 #include "runtime/entity/work/work_spans.hpp"
@@ -12,6 +19,7 @@ record_bytes staged_requests::record_of(std::string_view id) const {
   return records_.get(section::request, owner_ + std::string{id});
 }
 
+/// Counts a record of `bytes` against the handler's budget, with an estimate for its names.
 void staged_requests::charge(std::size_t bytes) {
   bytes += message_overhead_bytes + 3 * owner_.size();
   request_budget::current()->charge_change(bytes);
@@ -47,8 +55,10 @@ capnp::AnyPointer::Builder staged_requests::add_reply(std::string_view id,
   auto reply = std::make_unique<counted_message_builder>(32);
   const auto root = reply->getRoot<capnp::AnyPointer>();
 
-  // The reply to a cancelled request is dropped. The ids of such requests are not kept, because the
-  // reply may come after any time or never. So once any was cancelled, every unknown id may be one.
+  // A reply to a request that is not open is a bug, unless the request was cancelled. The entity
+  // may learn of that late, so such a reply is silently dropped. Remembering the cancelled ids
+  // would take unbounded space. Once any request was cancelled, every unknown id therefore counts
+  // as one.
   if (!is_open(id)) {
     const bool may_be_cancelled = has_cancelled_ && !id.empty() && !endings_.contains(id);
     if (!may_be_cancelled)
@@ -88,7 +98,8 @@ void staged_requests::on_end_of_flow(const flow_outcome& flow) {
     close(flow.request, flow.failure.value_or(""));
 }
 
-/// A parent must not start its undos before those of its child have ended.
+/// Delays the reply to the request `id`, whose flow is still undoing. The reply would let the
+/// parent flow start its own undos, which must come after those of its child.
 void staged_requests::hold_early_reply(const std::string& id) {
   const auto early = endings_.find(id);
   const bool has_replied = early != endings_.end() && early->second.reply;
@@ -156,6 +167,7 @@ std::optional<std::string> staged_requests::commit(const flow_outcome& flow,
   return std::nullopt;
 }
 
+/// Reports the duration and the span of a request that ends with `outcome`.
 void staged_requests::report_end(message::StoredMessage::Reader request, std::string_view outcome) {
   const auto* handler = entity_.find(request.getType());
   const auto opener = trace_context::decode(text_of(request.getRequest().getTrace()));
@@ -167,6 +179,7 @@ void staged_requests::report_end(message::StoredMessage::Reader request, std::st
                     text_of(request.getReceiver().getKey()), trace_of_request(opener), opener);
 }
 
+/// Erases the open request `id`, and passes its result to the entity or the client that waits.
 void staged_requests::commit_end(const std::string& id, const request_end& how,
                                  const flow_outcome& flow) {
   const std::string bytes{*record_of(id)};

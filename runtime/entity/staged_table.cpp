@@ -1,3 +1,10 @@
+// A row is stored under the table's id, followed by the row's key. clear() starts a new
+// *generation* with a new id, so one run of a handler may hold several generations, of which the
+// last is current. A *fan-out* sends a message for each row, in the background, and so may still
+// need a generation that has been cleared.
+//
+// A reader that follows a table with a cursor must learn whether rows were erased before it has
+// read them. That is a *gap*, and `highest_erased_` serves to detect it.
 #include "runtime/entity/staged_table.hpp"
 
 #include "runtime/entity/operations/procedures.hpp"
@@ -89,7 +96,8 @@ std::optional<capnp::AnyPointer::Reader> staged_table::find(std::string_view key
   return changed->second->getRoot<capnp::AnyPointer>().asReader();
 }
 
-/// The charge also bounds the time of a handler that loops over a large table.
+/// Reads a stored row. Each read counts against the handler's memory budget, which thereby also
+/// stops a handler that loops over a huge table.
 std::optional<capnp::AnyPointer::Reader> staged_table::load(std::string_view key) {
   if (!generations_.back().is_stored) return std::nullopt;
   auto bytes = records_.get(section::row, sortable_hex(id()).append(key));
@@ -98,6 +106,7 @@ std::optional<capnp::AnyPointer::Reader> staged_table::load(std::string_view key
   return *loaded_.emplace_back(std::move(bytes));
 }
 
+/// Returns the start of each cursor of this table: the last 8 hex digits of a hash of its identity.
 std::string staged_table::cursor_tag() const {
   return sortable_hex(key_hash(std::string{owner_} + name_)).substr(8);
 }
@@ -139,12 +148,14 @@ detail::raw_page staged_table::read_from(std::string_view cursor, bool is_revers
   return page;
 }
 
-/// Suppose that rows 1 to 18 were trimmed. A reader at row 19 or later still finds a row at or
-/// before its position. A reader at row 18 finds none, but no later row was erased. Every other
-/// reader, including one from before a clear(), may have missed rows.
+/// Returns true if rows behind `position` may have been erased. Suppose that rows 1 to 18 were
+/// trimmed. A reader at row 19 or later still finds a row at or before its position, so the
+/// trimming has not passed it. A reader at row 18 finds none, but is at the highest erased key, and
+/// so has missed nothing. Any other reader, including one from before a clear(), may have missed
+/// rows.
 bool staged_table::has_gap_after(const std::string& position) {
   return position != highest_erased_ &&
-         first_keys({"", position + '\0', /*is_reverse=*/true}, 1).empty();
+         first_keys({"", position + '\0', /*is_reverse=*/true}, /*count=*/1).empty();
 }
 
 detail::raw_page staged_table::read_between(std::string_view from, std::string_view to,
@@ -252,7 +263,8 @@ void staged_table::erase_existing(const std::string& key) {
 void staged_table::clear() {
   // The old rows keep their id until a procedure has swept them.
   if (id() != 0) generations_.emplace_back();
-  // The lowest key still tells a reader who has seen only the empty table that rows have existed.
+  // Every reader must now see a gap, even one that has only ever seen the empty table, and whose
+  // position is empty. No reader is at the lowest possible key, so store that one.
   if (has_had_rows()) highest_erased_.assign(1, '\0');
   size_ = 0;
 }

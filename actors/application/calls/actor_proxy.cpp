@@ -1,3 +1,10 @@
+// The proxy plays two parts. On the caller's side, it passes calls, replies and locations on to
+// `calls_`. On the receiver's side, on_request() checks each attempt from another node against
+// `executions_`, and posts a new one to the instance. end_request() sends the reply.
+//
+// An *attempt* is one try to have a call executed by one instance. The caller repeats the attempt's
+// frame until it has the reply. A *start* is the random id of one run of a proxy. A node *spreads*
+// a call if any instance may take it, and the node has chosen one.
 #include "actors/application/calls/actor_proxy.hpp"
 
 #include "actors/application/calls/execution_table.hpp"
@@ -161,7 +168,8 @@ class actor_proxy final : public node_actor {
     calls_->on_location(location.getActor().cStr(), instance, location.getLive());
   }
 
-  /// The tasks that the callbacks have posted run first.
+  /// Ends a shutdown once nothing is pending. The quit is deferred, so that the tasks that the last
+  /// calls' callbacks have posted still run.
   void quit_if_drained() {
     const bool is_drained = calls_->size() == 0 && spreading_nodes_.empty();
     if (is_stopping() && is_drained) defer([this] { quit(); });
@@ -174,6 +182,7 @@ class actor_proxy final : public node_actor {
 
   // -- The receiver's side
 
+  /// Handles an attempt from another node, which may be new, running, replied or forgotten.
   void on_request(const frame& f, const understudy::sender& from) {
     // Only another member sends this frame. A caller on this node enters by start_call().
     if (from.node == node().id || !node().has_node(from.node)) return;
@@ -224,8 +233,10 @@ class actor_proxy final : public node_actor {
     send_reply(attempt, lost, /*has_started=*/true);
   }
 
+  /// Sends the outcome of `attempt` to the caller's node, and returns the frame for repetitions.
   frame send_reply(const attempt_id& attempt, const attempt_outcome& outcome, bool has_started) {
-    // The true reply may have been too large to store, and may still be on its way.
+    // A reply that was too large to store may still be on its way when a repeated request is
+    // answered with "unknown". That answer must not overtake the real reply.
     auto head = proxy_envelope(node());
     head.may_overtake = !outcome || outcome->kind != outcome_kind::unknown;
     constexpr std::size_t header_words = 24;
@@ -278,7 +289,8 @@ class actor_proxy final : public node_actor {
       if (each.id != node().id) send_location(each.id, change);
   }
 
-  /// Omits the singletons, which repeat their announcements by themselves.
+  /// Tells the node `from` which instances run here. Omits the singletons, which repeat their
+  /// announcements by themselves.
   void answer_query(node_id from) {
     for (const auto& each : actors_)
       if (!each.singleton && node().registry->find(plain_actor_key(each.name)))

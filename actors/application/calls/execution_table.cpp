@@ -8,8 +8,9 @@ namespace understudy {
 
 execution_table::attempt_state execution_table::admit(const attempt_id& attempt,
                                                       std::uint64_t start, time_point deadline) {
-  // Peers that keep restarting would let the table grow without bound. Forgetting is safe under a
-  // new start, because no request for the old one is executed any more.
+  // The table has an entry for each start of each peer, so peers that keep restarting would let it
+  // grow without bound. At the limit, it forgets everything, and changes its own start. That is
+  // safe, because a duplicate of a forgotten attempt names the old start, and is refused below.
   if (origins_.size() >= origins_max) {
     origins_.clear();
     memory_.set(0);

@@ -64,7 +64,8 @@ bool instance_pool::is_unreachable(node_id at) {
 
 void instance_pool::add_call(time_point now) {
   budget_.deposit();
-  // An idle proxy has no ticks, and no event reports a drain or a link that is cut one way.
+  // refresh() usually runs at each tick, but an idle proxy has no ticks. Some changes also cause no
+  // event, such as a link that is cut in one direction. Refresh if the states are old.
   if (now - refreshed_at_ > node_.timing.heartbeat) refresh(now);
 }
 
@@ -73,7 +74,8 @@ const actor_location* instance_pool::choose(spread_call& call, time_point now) {
   auto& random = *node_.ports.random;
   const auto* chosen = targets_.choose(now, random, call.refused_by);
   if (chosen == nullptr && !call.refused_by.empty()) {
-    // The instance for which the call has left the others is gone, and they may have room by now.
+    // Only instances that have refused the call are left. They may have room by now, so try them
+    // again.
     call.refused_by.clear();
     chosen = targets_.choose(now, random);
   }
@@ -117,8 +119,9 @@ void instance_pool::record_outcome(node_id at, const call_outcome& outcome, time
   }
 }
 
-/// A dying process announces its crash before its connections close. Any handler of the instance
-/// counts, because an earlier call may have damaged the object.
+/// A call that has crashed one node must not go on to crash the next. A dying process announces its
+/// crash before its connections close, so the crash is known by now. A crash in any handler of the
+/// actor counts, because this call may have damaged the object that a later handler used.
 bool instance_pool::may_repeat(const spread_call& call, node_id at) const {
   if (!call.is_idempotent) return false;
   const auto label_end = " to " + actor_;

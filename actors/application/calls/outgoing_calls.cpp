@@ -1,3 +1,16 @@
+// The life of a call, in the order of this file:
+//
+// 1. start() puts the call into a *slot*, by whose index the answer finds it, and counts it in a
+//    *backlog*, which limits the pending calls to one receiver.
+// 2. try_send() starts an attempt once an instance is known. transmit() sends the attempt to
+//    another node, and repeats it until the answer comes.
+// 3. on_answer() ends the call, or lets it wait again if the attempt was not delivered.
+// 4. finish() and release() pass the outcome to the caller.
+//
+// tick() drives the repetitions and the timeouts. A call has an *order* if it comes from an actor
+// whose calls must start in the order of sending. The pending calls of one such actor form a list.
+// A *start* is the random id of one run of a proxy, and tells a restarted node from its former
+// self.
 #include "actors/application/calls/outgoing_calls.hpp"
 
 #include "actors/client/call_observer.hpp"
@@ -110,9 +123,10 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
   return added;
 }
 
-/// The calls that wait for a dead node or a failing actor must stop neither the services nor other
-/// calls. The calls therefore get half of the room, and beyond that each backlog gets an equal
-/// share.
+/// Returns true if `added` must be rejected for lack of room. Calls to a dead node pile up, and
+/// must take the memory of neither the services nor the calls to other receivers. All calls
+/// together therefore get half of the memory limit. Beyond that, each backlog is held to an equal
+/// share of that half.
 bool outgoing_calls::exceeds_limits(const call& added) const {
   static const std::size_t usual_max = singleton_config{}.requests_max;
   const auto& [count, bytes, last_calls] = *added.queue;
@@ -142,7 +156,8 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
       !previous || (previous->sent && previous->sent->instance.node == instance->node);
   if (waiting.is_refused || !is_its_turn) return;
 
-  // Only the HTTP thread knows which right a request needs, so the client has to repeat it.
+  // The rights of some user were withdrawn while this client's call waited. Only the HTTP thread
+  // can check the rights again, so the client has to repeat the call.
   if (waiting.request.flow.caller != 0 &&
       waiting.withdrawal_count != node().access.users->withdrawal_count())
     return fail(waiting, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
@@ -150,11 +165,13 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   // A small frame may overtake a large one on the link, and would then arrive out of turn.
   const bool is_behind_large =
       previous && (previous->bytes > repeated_request_bytes_max || previous->sent->is_behind_large);
-  waiting.sent = {++last_number_, *instance, is_behind_large};
+  waiting.sent =
+      attempt{.number = ++last_number_, .instance = *instance, .is_behind_large = is_behind_large};
   if (waiting.spread)
     waiting.sent->load = waiting.to.pool->start_attempt(*waiting.spread, instance->node, now);
   if (instance->node != node().id) return transmit(waiting, now);
-  // A mailbox neither loses nor repeats a message. Without a receiver, the request refuses itself.
+  // The instance is on this node. A mailbox neither loses nor repeats a message, so the attempt is
+  // posted once. If the instance is gone, the request's destructor reports it as undelivered.
   auto request = std::make_shared<actor_request>(
       proxy_.handle(),
       attempt_id{node().id, start_, waiting.slot, last_number_, waiting.request.order,
@@ -189,7 +206,9 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
   };
   auto head = proxy_envelope(node());
-  head.may_overtake = has_body && !sent.is_behind_large;  // A question must not pass its request.
+  // A repetition without a body must not overtake the original, or the receiver would report the
+  // attempt as undelivered.
+  head.may_overtake = has_body && !sent.is_behind_large;
   const auto words =
       actor_request_header_words + (has_body ? pending.request.body->sizeInWords() : 0);
   const auto error =
@@ -228,8 +247,9 @@ void outgoing_calls::send_waiting() {
     if (auto& each = *slot; each && !each->sent) try_send(*each, now);
 }
 
-/// Asks `other` again for the outcomes of its attempts. Only that node can tell which of them have
-/// reached an instance that is gone, and which have reached its successor.
+/// Repeats the attempts that were sent to the node `other`, for the receiver `only` or for all. An
+/// instance there may have been replaced, and only that node can tell which attempts have ended
+/// with the old instance, and which have reached the new one.
 void outgoing_calls::resend_to(node_id other, const receiver* only) {
   if (other == node().id) return;
   const auto now = proxy_.now();
@@ -247,7 +267,8 @@ void outgoing_calls::query(node_id other) {
 
 // -- Events
 
-/// The instance's node learns of the cancellation as a shorter timeout, in each repetition.
+/// Shortens the deadline of the call of `caller`. If the call was sent to another node, a
+/// repetition of the attempt carries the shorter timeout there.
 void outgoing_calls::cancel(std::uint64_t caller) {
   for (auto& each : slots_) {
     if (!each || each->request.flow.caller != caller) continue;
@@ -272,7 +293,8 @@ void outgoing_calls::on_answer(const attempt_id& attempt, attempt_outcome&& outc
 /// Lets a call wait again, because its attempt has certainly not reached a handler.
 void outgoing_calls::on_undelivered(call& pending) {
   forget_instance(pending.to, pending.sent->instance.node);
-  // No instance starts the attempts that are ordered behind this one.
+  // The later attempts of the same actor name this one as their predecessor, so the instance will
+  // not start them either. They all wait again.
   for (auto* each = &pending; each != nullptr && each->sent; each = each->next) each->sent.reset();
   if (pending.follows_failure)
     return fail(pending, message::Reason::OUT_OF_ORDER, earlier_call_failed_text);
@@ -294,7 +316,8 @@ void outgoing_calls::on_location(std::string_view actor, actor_location instance
     instance.valid_until = now + to.singleton->heartbeat * to.singleton->missed_heartbeats;
   } else if (const auto* known = to.instances.find(instance.node, now);
              known != nullptr && known->start != instance.start && instance.node != node().id) {
-    // Either location may be a late one from a previous process, and no announcement will follow.
+    // The announcement is from another run of the node than the known location. Starts are random,
+    // so nothing says which of the two is current. Forget both, and ask the node.
     forget_instance(to, instance.node);
     return query(instance.node);
   }
@@ -327,7 +350,7 @@ void outgoing_calls::on_node_status(const node_status_changed& change) {
   // Announcements and requests may have been lost while the node was away.
   if (change.state == node_state::alive) {
     query(change.node);
-    resend_to(change.node, nullptr);
+    resend_to(change.node, /*only=*/nullptr);
     return send_waiting();
   }
   // A silent node may only be paused or cut off, and can still reply.
@@ -357,6 +380,8 @@ void outgoing_calls::abandon() {
 
 // -- Further attempts of spread calls
 
+/// Handles the outcome of an attempt of a spread call, which either ends the call, or sends it on
+/// to another instance.
 void outgoing_calls::on_spread_answer(call& pending, call_outcome&& outcome, bool has_started) {
   const auto now = proxy_.now();
   const auto at = pending.sent->instance.node;
@@ -425,8 +450,10 @@ void outgoing_calls::refuse(call& waiting, const std::string& text) {
   });
 }
 
+/// Ends a call with `outcome`, and rejects the unsent calls that are ordered behind a failure.
 void outgoing_calls::finish(call& ended, call_outcome&& outcome) {
-  // A rejection promises that the call was not executed, but speaks only for the last attempt.
+  // A rejection promises that the call was not executed. That holds only for the last attempt, so
+  // the outcome is unknown if an earlier attempt was abandoned without an answer.
   if (outcome.kind == outcome_kind::rejected && ended.spread && ended.spread->is_in_doubt) {
     outcome.kind = outcome_kind::unknown;
     outcome.text += "; an earlier attempt may have been executed";
@@ -497,11 +524,11 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
   const bool is_silent = outcome.reason == Reason::TIMED_OUT || outcome.reason == Reason::NO_LEADER;
   if (!is_silent && outcome.reason != Reason::OUT_OF_ORDER)
     node().observed->failures.record_response(to.name);
-  // The failures of an impatient client say nothing about the cluster.
+  // A call with a short timeout of its own may fail on a healthy cluster, and so does not count.
   const auto usual = node().timing.request_timeout;
   if (ended.timeout < usual) return;
   if (is_silent || outcome.reason == Reason::OVERLOADED)
-    node().observed->failures.record_failure(to.name, outcome.text, !is_silent, now);
+    node().observed->failures.record_failure(to.name, outcome.text, /*lacks_room=*/!is_silent, now);
   if (is_silent) node().observed->failures.record_silence(to.name, now, usual);
 }
 
@@ -518,8 +545,9 @@ time_point outgoing_calls::deadline_of(const call& pending) const {
   return pending.sent ? pending.started_at + pending.timeout : last_send_time(pending);
 }
 
-/// Returns true once another instance of a singleton has replaced the one that holds the call. As
-/// long as the old node is heard, a handler that outlasts its lease may still reply.
+/// Returns true if a sent call must give up, because the singleton has moved to another node. That
+/// needs a grace period to have passed, and the old node to be silent. A node that is still heard
+/// may yet reply, because a handler can outlast its lease.
 bool outgoing_calls::has_moved_away(call& pending, time_point now) {
   auto& sent = *pending.sent;
   const auto* current = pending.to.instances.find(pending.node, now);
@@ -554,7 +582,12 @@ std::string outgoing_calls::describe_receiver(const call& pending) const {
   return pending.to.name + (at.is_none() ? "" : " on " + node().name_of(at));
 }
 
-/// Ends or repeats a call if that is due. Adds the node of a missing instance to `wanted`.
+/// Does what is due for one call at a tick. The first case that applies decides:
+/// 1. Its time is up, or its node was removed: the call ends, or goes to another instance.
+/// 2. It waits for an unknown instance: that node is added to `wanted`, and will be queried.
+/// 3. Its singleton has moved: the call ends as unknown.
+/// 4. It is spread, and its node is unreachable: the call goes to another instance, if it may.
+/// 5. Its answer is overdue: the attempt is sent again.
 void outgoing_calls::check(call& pending, time_point now, std::set<node_id>& wanted) {
   using message::Reason;
   if (now >= deadline_of(pending)) return time_out(pending);
@@ -610,7 +643,8 @@ void outgoing_calls::tick() {
   auto due = now + node().timing.heartbeat;
   for (const auto& each : slots_)
     if (each) due = std::min(due, deadline_of(*each));
-  // Each tick visits all calls, so the ticks take at most a tenth of the event loop's time.
+  // A tick visits all calls, and can be slow. Pausing for nine times its length, up to a heartbeat,
+  // leaves nine tenths of the event loop's time to other work.
   const auto end = proxy_.now();
   wake_by(std::max(due, end + std::min<duration>(9 * (end - now), node().timing.heartbeat)), end);
 }

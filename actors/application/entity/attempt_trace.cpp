@@ -93,7 +93,8 @@ void attempt_trace::end_request(const trace_context& traced, const http::request
   made.end_ns = clock_.now_ns();
   made.attributes["http.request.method"] = request.method;
   if (status != 0) made.attributes["http.response.status_code"] = std::int64_t{status};
-  // A password with an unescaped '/' would look like the host, but such a URL reaches no server.
+  // Suppose that the URL is `http://user:pass/word@host`. Part of the credentials would look like
+  // the host. Such a URL reaches no server, so one with an '@' is named only if it got a response.
   if (status != 0 || request.url.find('@') == std::string::npos) name_server(made, request.url);
 
   // Only the relay may report spans, so this one waits for report().

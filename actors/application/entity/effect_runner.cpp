@@ -1,3 +1,15 @@
+// One attempt of an effect passes through these functions, on the event loop unless noted:
+//
+// 1. start_due() and claim_slot() take the effect from its queue, and give it a slot.
+// 2. fetch() reads its committed record.
+// 3. run() checks whether it may start, and runs attempt::run() on a thread of its own.
+// 4. on_attempt() commits the result with finish(), or the failure with retry().
+// 5. release() frees the slot.
+//
+// The queues are part of the *index*, the replica's in-memory list of pending work. An effect stays
+// in its queue until its end is committed, so the runner *holds* it: it hides the effect for a
+// while. A *destination* is the name of an effect class, `SERVICE/EFFECT`. The *rank* of an effect
+// orders it among the effects of other partitions, by this node's clock.
 #include "actors/application/entity/effect_runner.hpp"
 
 #include <understudy/entity.hpp>
@@ -26,7 +38,8 @@ constexpr std::size_t reported_error_bytes_max = 200;
 constexpr std::size_t answered_error_bytes_max = 4096;
 /// How long the index hides an active effect. If the relay restarts, the effect then reappears.
 constexpr duration effect_lease = 5s;
-/// Keeps a fetch small enough to share a batch with its barrier (see outbox_client::fetch()).
+/// A fetch must share one batch with the write that makes its result durable, and so must stay
+/// small (see outbox_client::fetch()).
 constexpr std::ptrdiff_t effects_per_fetch_max = 32;
 
 /// Returns why this version of the program cannot run the effect `pending`, or nullopt.
@@ -50,14 +63,20 @@ std::chrono::duration<double, std::milli> backoff_of(message::StoredMessage::Rea
   const auto first = or_default(effect.getBackoffMillisMin(), effect_backoff_min);
   const auto longest =
       std::max(first, or_default(effect.getBackoffMillisMax(), effect_backoff_max));
-  return backoff{first, longest}.delay(number - 1) * (1 - static_cast<double>(random % 256) / 1024);
+  const auto jitter = 1 - static_cast<double>(random % 256) / 1024;  // From 0.75 to 1.
+  return backoff{first, longest}.delay(number - 1) * jitter;
 }
 
 }  // namespace
 
 /// One run of an effect's handler. The effect's thread owns this object until the run has ended.
 struct effect_runner::attempt {
-  enum class result_kind { retry, done, rejected, crashed };
+  enum class result_kind {
+    retry,     ///< The attempt has failed, and another one may succeed.
+    done,      ///< The handler has replied.
+    rejected,  ///< The effect has failed for good.
+    crashed,   ///< The handler has not run, because the effect has crashed two nodes.
+  };
 
   std::string record;  ///< The serialized StoredMessage.
   const detail::handler_info* handler = nullptr;
@@ -70,7 +89,7 @@ struct effect_runner::attempt {
   bool is_abandoned = false;  ///< True if the effect has ended before this attempt.
   std::chrono::duration<double, std::milli> requested_delay = {};
   bool may_have_acted = false;  ///< Also covers the simulator's repetition of this attempt.
-  /// True after a failed commit. The answer's handler may be the cause, as on a full node.
+  /// True once finish() has tried to commit the result. See there.
   bool defers_answer = false;
   result_kind result = result_kind::retry;
   /// The serialized reply, or the text of the failure.
@@ -208,13 +227,16 @@ std::optional<effect_runner::effect_id> effect_runner::claim_slot(
       const auto& [id, rank] = *head;
       // Hiding the head lets the next find_head() see the effect behind it.
       hold(id, effect_lease);
-      if (active_.contains(id)) continue;  // The attempt has outlasted its lease.
+      // A slow attempt has outlasted its hold, and so has reappeared in the queue.
+      if (active_.contains(id)) continue;
 
       // The generation later tells an ended effect from a reset index (stop_ended_attempts()).
       const auto generation =
           owner_.index.with(id.first, [](const partition_work& work) { return work.generation; });
-      active_.emplace(
-          id, active_effect{relay_.now(), generation, line, rank != effect_queue::unranked});
+      active_.emplace(id, active_effect{.fetched_at = relay_.now(),
+                                        .generation = generation,
+                                        .line = line,
+                                        .is_ranked = rank != effect_queue::unranked});
       ++used.of(line);
       used.last = line;
       return id;
@@ -269,7 +291,8 @@ void effect_runner::on_running_elsewhere(message::RunningEffects::Reader report)
          relay_.node().timing.heartbeat_timeout);
 }
 
-/// Reads the records through the replication protocol, so a deposed leader starts no more effects.
+/// Reads the records of the claimed effects, and runs them. The read goes through the replication
+/// protocol, and not to the local replica, so that a deposed leader starts no more effects.
 void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string>& names) {
   client_.fetch(
       partition,
@@ -291,6 +314,8 @@ void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string
       });
 }
 
+/// Starts an attempt, or frees the slot again if the effect must wait: for an upgrade, for its
+/// abandonment, for its rank, for the rest of its backoff, or after a crash.
 void effect_runner::run(const effect_id& id, std::string record, std::int64_t now_ms) {
   const auto& host = relay_.node().entity_host;
   const std::string destination{effect_destination(id.second)};
@@ -310,12 +335,16 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   if (pending->getDueMillis() != 0 && pending->getDueMillis() <= now_ms)
     return defer(id, now_ms, effect_recheck_delay);
 
-  // A clock may have gone back since the failure.
+  // The partition's clock may have gone back since the last failure. Count from the failure then,
+  // so that the backoff does not grow by the clock's step.
   const auto retry_clock_ms = std::max(now_ms, pending->getFailedMillis());
   auto& active = active_.at(id);
+  // After a failover, this node does not know when the retries became due. The fetch has now told
+  // it the partition's time, so rank them, and choose again.
   if (!active.is_ranked) return rank_retries(id, retry_clock_ms);
 
-  // A new leader waits for the rest of the delay, but only once, since it cannot trust that clock.
+  // Another node has committed the last failure, and its backoff is not over. Wait for the rest,
+  // but only once, because the two nodes' clocks may disagree. `failures_` remembers the wait.
   const auto rest_ms = pending->getRetryAtMillis() - retry_clock_ms;
   const bool is_too_early = rest_ms > 0 && !pending->getIsBroughtForward();
   if (is_too_early && failures_[id] < pending->getAttempts()) {
@@ -413,8 +442,9 @@ void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& e
   commit_failure(id, ended->number, shortened(ended->content), relay_.now() + delay, after_commit);
 }
 
-/// An operator can see and shorten only a committed delay. If the commit fails, as on a full disk,
-/// it is therefore repeated for as long as a long delay lasts.
+/// If the commit fails, as on a full disk, the backoff still runs, but only in this node's memory.
+/// An operator could neither see nor shorten it. The commit of a long backoff is therefore
+/// repeated.
 void effect_runner::commit_failure(const effect_id& id, std::uint32_t number,
                                    const std::string& error, time_point retry_at,
                                    std::function<void(bool)> then) {
@@ -438,8 +468,8 @@ void effect_runner::commit_failure(const effect_id& id, std::uint32_t number,
 }
 
 void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& ended) {
-  // Only the first try runs the answer's handler in the same commit, because that handler may be
-  // why the commit fails.
+  // The first try also delivers the effect's answer to its sender, which saves a commit. Later
+  // tries do not, because the answer's handler may be why the first commit failed.
   const bool is_first_try = !std::exchange(ended->defers_answer, true);
   client_.submit(
       id.first,
@@ -464,7 +494,8 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
           return;
         }
 
-        // If the record is gone, a cancellation came first, or else an earlier try of this commit.
+        // If this request has not erased the record, something else has ended the effect. At the
+        // first try, that was a cancellation. At a later one, it may have been an earlier try.
         const bool has_erased = reply != nullptr && (*reply)->getTotal() != 0;
         if (reply != nullptr && !has_erased && is_first_try) ended->is_abandoned = true;
 
@@ -489,8 +520,10 @@ void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage:
   const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
   owner_.index.with_effect_admission(destination, [&](auto& admission, std::uint64_t waiting) {
     meters_[destination].on_progress(destination,
-                                     {1, waiting - std::min(waiting, free_slots), awaiting,
-                                      relay_.now() - active_.at(id).fetched_at},
+                                     {.done = 1,
+                                      .waiting = waiting - std::min(waiting, free_slots),
+                                      .awaiting_entity = awaiting,
+                                      .service_time = relay_.now() - active_.at(id).fetched_at},
                                      relay_.now(), relay_.node().timing.request_timeout, admission);
   });
 }
@@ -507,6 +540,7 @@ void effect_runner::rank_retries(const effect_id& id, std::int64_t now_ms) {
   const auto destination = effect_destination(id.second);
   with_queue(id.first, destination,
              [&](effect_queue& queue) { queue.rank_retries(now_ms, relay_.now()); });
+  // This slot has run no attempt, so the retries get the next one again.
   slots_.find(destination)->second.last = effect_line::first_attempts;
   release(id, {});
 }
@@ -546,8 +580,9 @@ bool effect_runner::has_failing_effects(std::string_view destination) const {
   return is_found;
 }
 
-/// Only the index that showed the effect can tell. A replica that has moved away or is reloading
-/// shows no effect at all, while the attempt must continue.
+/// An effect has ended if it has left the index. But the index is also emptied when the replica
+/// reloads or moves away, and the attempt must then continue. So the index must still have the
+/// generation in which the effect was claimed.
 void effect_runner::stop_ended_attempts() {
   const auto has_ended = [this](const effect_id& id, const active_effect& effect) {
     return !is_pending(id) && owner_.index.with(id.first, [&](const partition_work& work) {

@@ -21,7 +21,9 @@ void outbox_client::fetch(std::uint32_t partition, const request_filler& fill,
     return;
   }
 
-  // The replies of one slice arrive in order. A missing barrier counts as a failure.
+  // With several writers, the read may show changes that are not durable yet. So a write, the
+  // *barrier*, goes ahead of it in the same batch, and its reply comes first. Unless the barrier
+  // has succeeded, the read counts as failed.
   const auto is_durable = std::make_shared<bool>(false);
   submit(
       partition, [](auto request) { request.setBarrier(); },
@@ -77,7 +79,8 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
   };
   ++pending_count_;
 
-  // The steps that run handlers have a subflow each, so that they hold up no other step.
+  // Requests that run the program's handlers may be slow. Each such kind gets its own queue in the
+  // scheduler, a subflow, so that it does not hold up the others.
   request_flow flow;
   if (request.isDeliver() || request.isFireTimers() || request.isFinishEffect())
     flow.subflow = request.which();
@@ -115,7 +118,8 @@ void outbox_client::report_stuck(const std::string& symptom, std::function<bool(
   const bool has_other_obstacle = obstacles_.size() > obstacles_.count(symptom);
   const bool is_suspended = relay_.now() < suspended_until_;
   if (!has_other_obstacle && !is_suspended)
-    report_blocked(symptom, {}, {}, {}, std::move(is_current));
+    report_blocked(symptom, /*retry_delay=*/{}, /*failed_request=*/{}, /*entity=*/{},
+                   std::move(is_current));
 }
 
 void outbox_client::expire_blocked() {

@@ -1,3 +1,13 @@
+// The relay works in *passes*. A pass looks at the *index*, the replica's in-memory list of pending
+// work, and starts every *step* that is ready. A step is one round of requests for one channel, for
+// the timers of one partition, or for the scan that rebuilds an index.
+//
+// The file has four classes. To follow the order of execution, begin with the last:
+// - relay_pacer decides when the next pass runs.
+// - channel_driver delivers the messages of one partition.
+// - timer_driver fires the timers of one partition.
+// - relay is the actor. It finds out which partitions this node *drives*, that is, for which it
+//   does this work, and runs the passes.
 #include "actors/application/entity/relay.hpp"
 
 #include "actors/application/entity/effect_runner.hpp"
@@ -38,8 +48,9 @@ constexpr unsigned unanswered_requests_max = 3;
 constexpr std::size_t timers_per_request_max = 512;
 constexpr std::uint64_t messages_per_fetch_min = 8;
 constexpr std::uint64_t messages_per_fetch_max = 1024;
-/// The channels grow with the square of the partitions, and must leave most of a gateway's pending
-/// requests to the clients. A gateway rejects a batch beyond its limit as a whole, at every retry.
+/// Limits the relay's pending requests. Each pair of partitions can have a channel, so without a
+/// limit the relay could fill the gateway, which it shares with the clients. The gateway would then
+/// reject the relay's whole batch, at every retry.
 constexpr std::size_t channel_requests_max = 4096;
 
 /// One step that is in flight, or that waits for its retry.
@@ -52,12 +63,13 @@ struct relay_step {
   std::chrono::seconds stuck_for{};
 };
 
+/// The delivery on one channel.
 struct channel_progress : relay_step {
   /// The last message that the receiver has handled and that the sender may still store.
   std::optional<message_position> delivered;
   bool is_acknowledging = false;
-  /// Follows the number of messages that fit into the receiver's slice, so that a backlog of slow
-  /// messages is not copied again for each slice.
+  /// The number of messages in the next batch. The receiver handles only as many as fit into its
+  /// slice of time, so a larger batch would copy the rest again and again.
   std::uint64_t fetch_count = messages_per_fetch_max;
   std::uint64_t newest_number = 0;  ///< The channel's last message when the running batch started.
   backlog_meter meter;
@@ -75,9 +87,10 @@ class relay_pacer {
   relay_pacer(node_actor& actor, std::function<void(std::uint64_t number)> pass)
       : actor_(actor), pass_(std::move(pass)) {}
 
-  /// Schedules a pass at `time`, or after the steps of the previous pass (Nagle's algorithm). An
-  /// idle relay thus starts at once. Under load, messages collect and share log entries. The wait
-  /// shrinks as the steps end, so that one slow receiver does not set the pace of all channels.
+  /// Schedules a pass at `time`, or later if steps of the previous pass are still running (as in
+  /// Nagle's algorithm). An idle relay thus starts at once, whereas under load messages collect and
+  /// share log entries. The wait is in proportion to the running steps, and is bounded, so that one
+  /// slow receiver does not set the pace of all channels.
   void wake_at(time_point time) {
     const auto delay = open_steps_ * relay_pass_delay_per_step + linger_.value_or(0ms);
     time = std::max(time, last_pass_ + std::min(delay, relay_pass_delay_max));
@@ -194,8 +207,9 @@ class channel_driver : driver_context {
                                 actor_.node().entity_host->batch_bytes());
     for (const auto& [channel, backlog] : backlogs) {
       auto& progress = channels_[channel];
-      // Delivered messages still count towards the outbox's limit, and still hold up fan-outs. A
-      // large backlog is therefore erased at once, in steps that fit into a full disk's reserve.
+      // A small backlog is erased later, many batches at once. A large one is erased before each
+      // batch, because delivered messages still count toward the outbox's limit, and hold up
+      // fan-outs. With several writers, each batch is fetched, which also erases the previous one.
       const bool may_acknowledge_later = !owner_.is_multi_writer && backlog.bytes < limit / 4 &&
                                          backlog.count <= messages_per_fetch_max;
       if (may_acknowledge_later && progress.delivered) schedule_acknowledgement();
@@ -396,7 +410,8 @@ class timer_driver : driver_context {
       if (!pacer_.try_start(step_)) return;
       names = work.timers.due(now_ms, timers_per_request_max);
 
-      // The procedures of the tables free space, so they go first after a failure.
+      // The last request has failed, perhaps for lack of space. The procedures of the tables
+      // include the sweeps that free space, so put them first.
       if (!only_reclaims_) return;
       const auto procedures = work.timers.queue_heads(scheduled_name(section::procedure, "table/"),
                                                       timers_per_request_max);
@@ -419,8 +434,8 @@ class timer_driver : driver_context {
           only_reclaims_ = only_reclaims_ ? has_fired : reply == nullptr;
           if (reply == nullptr) return pacer_.end_after_failure(step_);
 
-          // Without progress, the local index lags behind the replica that has executed the
-          // request, so give the index a moment.
+          // If nothing has fired, the local index probably lags behind the replica that has
+          // executed the request. Give the index a moment to catch up.
           if (has_fired) step_.stuck_for = {};
           pacer_.end(step_, has_fired ? 0ms : relay_retry_delay / 10);
           on_timers_fired(**reply, local_ms);
@@ -449,7 +464,8 @@ class timer_driver : driver_context {
     const auto lead_ms_max = reply.getNowMillis() - sent_ms;
     clock_lead_ms_ = std::min(std::max(clock_lead_ms_, lead_ms_min), lead_ms_max);
 
-    // A large backlog that waits for another version must not crowd out the timers that can fire.
+    // Postpone the timers that wait for an upgrade, or they would fill every request and crowd out
+    // those that can fire. The more of them there are, the longer the delay: 1 s to about 30 s.
     const auto delay =
         relay_blocked_delay * (1 + 30 * reply.getRecords().size() / timers_per_request_max);
     owner_.index.with(partition_, [&](partition_work& work) {
@@ -592,8 +608,8 @@ class relay final : public node_actor {
 
   /// Runs once per second.
   void tick() {
-    // The partitions' clocks do not follow a step of the wall clocks at once, but drift towards
-    // them.
+    // Detect a step of the wall clock. A partition's clock does not follow such a step at once, so
+    // the timer drivers must then ask for its time again.
     const auto wall_offset_ms = node().cluster_time_ms() - now().time_since_epoch() / 1ms;
     const bool has_stepped = std::abs(wall_offset_ms - wall_offset_ms_) > relay_clock_tolerance_ms;
     wall_offset_ms_ = wall_offset_ms;
@@ -627,8 +643,8 @@ class relay final : public node_actor {
     std::set<std::pair<std::string, bool>> receivers;  // The flag is true for an effect.
     owner_.index.with(partition, [&](const partition_work& work) {
       for (const auto& each : work.channels)
-        receivers.emplace(channel_name::parse(each.first).group(), false);
-      for (const auto& each : work.effects) receivers.emplace(each.first, true);
+        receivers.emplace(channel_name::parse(each.first).group(), /*is_effect=*/false);
+      for (const auto& each : work.effects) receivers.emplace(each.first, /*is_effect=*/true);
     });
 
     const auto limit = detail::service_access::outbox_bytes_max(owner_.definition);
@@ -650,7 +666,8 @@ class relay final : public node_actor {
     return replica_key(owner_.name(), {partition, owner_.partitions});
   }
 
-  /// With several writers, asks the replicas up to the local replica whether they are serving.
+  /// With several writers, the first serving replica drives. So ask the replicas that precede the
+  /// local one, and the local one itself, whether they are serving.
   void query_replicas(std::uint32_t partition) {
     if (!owner_.is_multi_writer) return;
 
@@ -663,8 +680,9 @@ class relay final : public node_actor {
     }
 
     for (const auto replica : view->replicas_of(owner_.name(), partition)) {
-      // A replica that is busy with one handler keeps its part. The handler may never return, and
-      // would then freeze each successor too.
+      // A missing reply counts against a replica, unless the replica is known to be busy with one
+      // handler. That handler may never return. If the next replica took over, it would run the
+      // same handler, and hang too.
       const auto busy_at = node().ports.busy_heartbeat->last_busy_at(replica);
       if (busy_at == time_point{} || now() - busy_at > node().timing.heartbeat_timeout)
         ++partitions_[partition].replicas[replica].unanswered;

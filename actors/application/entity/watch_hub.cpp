@@ -1,3 +1,15 @@
+// The hub's data forms a tree: a watched_record has one repeated_read for each distinct Invoke, and
+// each read has one watcher_slot for each watcher. A read_group queues reads across records.
+//
+// A change reaches the watchers as follows:
+// 1. on_changed() marks the record, and schedule() queues its *dirty* reads, which are those that
+//    must run again.
+// 2. grant_turns() lets a group start a batch of reads when the hub's rate limit allows.
+// 3. start_read() submits each read, and on_read() receives its result.
+// 4. publish() offers the result to each watcher that does not have it yet, judged by a *digest*.
+//
+// Three pauses limit the load: one for each read, one for each record, and a *rest* for each group.
+// Timers and callbacks refer to these objects, so an object that is *pinned* must not be erased.
 #include "actors/application/entity/watch_hub.hpp"
 
 #include "actors/client/gateway_client.hpp"
@@ -236,7 +248,7 @@ class watch_hub final : public node_actor {
     auto& read = find_or_add(record, invoke, kind, handler);
 
     // A read that is already running may be too old for this watcher, so ask for another.
-    read.watchers.push_back({msg.watcher, read.reads_started + 1});
+  read.watchers.push_back({.target = msg.watcher, .first_read = read.reads_started + 1});
     watchers_gauge_.add(1);
     mark_dirty(read);
   }
@@ -250,6 +262,8 @@ class watch_hub final : public node_actor {
     return found->second;
   }
 
+  /// Handles resume_watch. Clearing `on_resume` marks the watcher as ready, and the call reads
+  /// again.
   static void unblock(const std::shared_ptr<subscription>& watcher) {
     if (watcher && watcher->on_resume) std::exchange(watcher->on_resume, nullptr)();
   }
@@ -266,6 +280,8 @@ class watch_hub final : public node_actor {
   // -- Scheduling
 
   void on_changed(const entities_changed& msg) {
+    // Marks the service's records with `hash`, in any partition, or with `all_keys` all from `hash`
+    // on.
     const auto mark_from = [&](std::uint64_t hash, bool all_keys) {
       for (auto each = records_.lower_bound({msg.service, hash, 0});
            each != records_.end() && std::get<0>(each->first) == msg.service &&
@@ -276,8 +292,8 @@ class watch_hub final : public node_actor {
       }
     };
     // No hashes mean that any record of the service may have changed.
-    if (msg.key_hashes.empty()) mark_from(0, true);
-    for (const auto hash : msg.key_hashes) mark_from(hash, false);
+    if (msg.key_hashes.empty()) mark_from(/*hash=*/0, /*all_keys=*/true);
+    for (const auto hash : msg.key_hashes) mark_from(hash, /*all_keys=*/false);
   }
 
   void mark_dirty(repeated_read& read) {
@@ -321,6 +337,7 @@ class watch_hub final : public node_actor {
     });
   }
 
+  /// Appends `read` to its group, and asks for a turn unless the group is busy.
   void queue_read(repeated_read& read) {
     read.is_busy = true;
     if (!read.watchers.empty()) read.sender = read.watchers.front().target->sender;
@@ -367,7 +384,9 @@ class watch_hub final : public node_actor {
     }
   }
 
-  /// Only the shorter of the last two batches counts, so that a failover causes no rest.
+  /// Lets the group rest before its next batch. After queries, the rest includes the duration of a
+  /// batch. The shorter of the last two counts, so that one batch that a failover has delayed
+  /// causes no long rest.
   void finish_batch(read_group& group, bool has_run_handlers) {
     const duration taken = now() - group.started_at;
     const auto usual = std::min(taken, group.previous_time);
@@ -411,12 +430,15 @@ class watch_hub final : public node_actor {
                                     options, std::nullopt, flow});
   }
 
+  /// Handles the result of `read`, and decides when the read may run again.
   void on_read(read_group& group, repeated_read& read, call_outcome result) {
     auto& record = *read.record;
     ++read.reads_finished;
 
-    // The count of local reads includes those of other watches. If the local replica has begun to
-    // serve during this read, the result may thus be a peer's older state that only looks local.
+    // The hub guesses that a read was local if the local replica's count of reads has risen. But
+    // other watches raise that count too. If the local replica has only just begun to serve, this
+    // result may be a peer's older state that looks local. With several writers, the first read
+    // after a remote or failed one is therefore repeated.
     const bool needs_confirmation =
         record.owner->is_multi_writer && (read.is_remote || read.is_stale);
 
@@ -425,7 +447,7 @@ class watch_hub final : public node_actor {
     const auto value = std::make_shared<watched_value>(
         watched_value{.bytes = std::move(result.reply), .index = result.index});
     const auto notified = is_done ? publish(read, value) : on_failure(read, result);
-    // JSON can be far larger than the reply.
+    // The work depends on the larger of the reply and the events that were encoded from it.
     const auto bytes =
         std::max(value->bytes.size(), value->events[0].size() + value->events[1].size());
 
@@ -529,12 +551,15 @@ class watch_hub final : public node_actor {
     mark_dirty(next);
   }
 
+  /// Ends the watches of a query that cannot succeed. After any other failure, tells the watchers
+  /// that their value is stale.
   std::size_t on_failure(repeated_read& failed, const call_outcome& result) {
     if (ends_watch(failed, result)) {
       remove_watchers(failed, [&](const watcher_slot& slot) {
         // A watcher that has joined during this read gets a read of its own.
         if (slot.first_read > failed.reads_finished) return false;
-        // The pause may apply to only one of the callers that share the read.
+        // A query may be parked for one caller only, because that caller has crashed nodes. The
+        // other watchers stay.
         if (result.reason == message::Reason::PARKED && slot.target->sender != failed.sender)
           return false;
         slot.target->end(result);
@@ -588,7 +613,7 @@ class watch_hub final : public node_actor {
       if (!record.reads.empty()) record.owner->is_watched = true;
     }
 
-    // Callbacks refer to a scheduled record and to a busy entry of `groups_`, so these stay.
+    // Callbacks refer to a scheduled record and to a busy group, so these stay.
     std::erase_if(records_, [](const auto& each) {
       return each.second.reads.empty() && !each.second.is_scheduled;
     });

@@ -1,3 +1,13 @@
+// A request passes through these stations, all on the event loop:
+//
+// 1. The request_gate holds it back until the object is ready, for example during start().
+// 2. admit() runs it at once, or queues it in the node's request_scheduler.
+// 3. handle_request() checks its order, its deadline and the limits, and calls the handler.
+// 4. run_step() turns the handler's reply or exception into the outcome.
+//
+// A handler that is a coroutine runs in several *steps*, from one suspension to the next. The last
+// section of the file starts, stops and destroys the object. Code is *blamed* on a request or on
+// the actor: if it crashes or stalls the node, the crash counts against that.
 #include "actors/application/plain/actor_host.hpp"
 
 #include <understudy/connection.hpp>
@@ -20,7 +30,8 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
       receiver_(std::move(receiver)),
       object_(std::move(object)),
       epoch_(start.epoch) {
-  // Slices would split the requests of one poll, and so cost more log entries.
+  // Running in time slices makes calls between actors cheap. It does not suit the actor of a TCP
+  // connection: the requests that one poll has read would be split over several log entries.
   if (dynamic_cast<connection*>(object_.get()) == nullptr) run_in_slices();
   for (auto& each : receiver_.handlers)
     each.label = intern_handler_label(each.name() + " to " + receiver_.name);
@@ -42,7 +53,7 @@ caf::behavior actor_host::make_behavior() {
   if (may_run()) {
     register_as(plain_actor_key(receiver_.name));
     start_object();
-    announce(true);
+    announce(/*is_live=*/true);
   }
   // A request that is dropped unread goes back to its caller's node, for the next instance.
   return serve({}, {[this](const actor_delivery& delivery) {
@@ -50,17 +61,18 @@ caf::behavior actor_host::make_behavior() {
                }});
 }
 
-// Labels the callbacks of timers, calls and watches, as well as the handlers of requests.
+// Wraps every message, whether it is a request or the callback of a timer, a call or a watch.
 void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
   const handler_scope labeled{node().ports, own_work_};
   const auto running = scope_.enter();
   if (may_run())
     handle_message();
   else
-    queue_.clear();  // The message may be the scheduler's turn.
+    queue_.clear();  // The dropped message may be the scheduler's turn, which would not come again.
   after_message();
-  // A busy CAF actor closes the gate too, but has started once it has answered.
-  if (is_starting_ && (is_ready() || has_answered)) announce(true);
+  // Announce the end of the start. The gate alone cannot tell, because around a CAF actor it is
+  // also closed during each request. An actor that has answered has certainly started.
+  if (is_starting_ && (is_ready() || has_answered)) announce(/*is_live=*/true);
 }
 
 // CAF handles a kill without this function.
@@ -69,10 +81,16 @@ void actor_host::on_exit_request(caf::exit_msg& exit) {
   stop_object();
 }
 
+/// Runs or queues a request that has passed the gate.
 void actor_host::admit(const std::shared_ptr<actor_request>& request) {
   const auto user = request->user();
-  // The gate paces the requests of a CAF actor, and their work does not run on the event loop.
-  if (receiver_.is_caf_actor || (user == 0 && queued_count_ == 0)) return handle_request(request);
+  const bool is_from_actor = user == 0;
+
+  // The call of an actor runs at once, unless it would overtake queued requests. Requests to a CAF
+  // actor never queue here, because the gate paces them, and they do not run on the event loop.
+  if (receiver_.is_caf_actor || (is_from_actor && queued_count_ == 0))
+    return handle_request(request);
+
   const auto run = [this, request](const rejection* refusal) {
     --queued_count_;
     if (refusal != nullptr)
@@ -80,10 +98,12 @@ void actor_host::admit(const std::shared_ptr<actor_request>& request) {
     if (may_run()) handle_request(request);  // One turn runs several handlers.
   };
   ++queued_count_;
-  // The calls of actors share one subflow, and are never refused, so they keep their order.
-  const subflow_id subflow{user, key().value ^ (user == 0 ? 0 : request->type())};
-  // Under overload, the scheduler rejects an outside client's request before that client gives up.
-  const auto deadline = user == 0 ? time_point::max() : request->wait_limit(now());
+
+  // The scheduler keeps the order within a subflow. The calls of actors therefore share one, and
+  // have no deadline. A client's request has one, so that it is rejected before the client gives
+  // up.
+  const subflow_id subflow{user, key().value ^ (is_from_actor ? 0 : request->type())};
+  const auto deadline = is_from_actor ? time_point::max() : request->wait_limit(now());
   queue_.submit(*this, {run, subflow, deadline, request->frame_bytes()});
 }
 
@@ -94,7 +114,7 @@ namespace {
 /// Returns the request limit, under which a reply fits into a frame. The limit also applies to a
 /// caller on this node, so that the placement changes no outcome.
 std::size_t actor_reply_bytes_max(const node_context& node) {
-  // An entity's handler gets two fifths of the request limit.
+  // The entity_host exposes only the limit of an entity's handler, which is two fifths of that.
   return node.entity_host->handler_bytes_max() / 2 * 5;
 }
 
@@ -168,7 +188,8 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
   const auto at = now();
   // A call that is out of turn goes back undelivered, and its node sends it again.
   if (!order_.take_turn(*request, at)) return request->finish(std::nullopt);
-  // Under overload, each handler would otherwise start just before its caller leaves.
+  // Reject a request that has little time left. Otherwise, under overload, every handler would
+  // start just before its caller gives up, and all the work would be wasted.
   if (at >= request->start_limit())
     return request->finish(call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
                                         "request timed out while it waited for its turn at " +
@@ -178,14 +199,15 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     return request->finish(
         call_outcome{outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
                      receiver_.name + " on " + node().name + " has no handler for the request"});
-  // Like the waiting calls, these requests leave half of the room to the services.
+  // A suspended handler keeps its request in memory. Such requests may take half of the memory
+  // limit, so that the services keep the other half.
   if (handler->is_coroutine && suspended_.bytes() > suspended_.limit() / 2)
     return request->finish(
         call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
                      receiver_.name + " on " + node().name + " has too many suspended handlers"});
 
-  // From here on, the request may have been executed. Known poison is still rejected before its
-  // handler.
+  // From here on, the request counts as started, and will not be passed to another instance. A
+  // request that has crashed nodes is still rejected.
   const bool stays_open = handler->has_responder || handler->is_coroutine;
   const auto body = request->start(stays_open ? track_open(request) : nullptr);
   // A body that is no struct counts as empty here, and is rejected when the handler reads it.
@@ -199,7 +221,7 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
   const handler_scope blamed{node().ports, work};
   const request_scope on_behalf{request};
   const auto invoke = [&](capnp::MessageBuilder& reply) {
-    invocation run{{}, 0, body.first, reply};
+    invocation run{/*key=*/{}, /*now_ms=*/0, body.first, reply};
     run.actor = object_.get();
     if (handler->has_responder)
       run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
@@ -237,14 +259,16 @@ void actor_host::run_step(actor_request& request, const request_body& body,
     // ended already.
     if (handler.has_responder || !has_ended || !request.is_open()) return;
     reply.message.finish();
-    // After an awaitable of the application, a coroutine writes its reply outside any budget.
+    // A coroutine may have been resumed by an awaitable of the application, and then has written
+    // its reply outside run_step(). Check the reply's size now.
     if (handler.is_coroutine) budget->check_message(reply.message, reply.bytes.size());
     outcome.emplace().reply = std::move(reply.bytes);
     outcome->kind = outcome_kind::done;
   } catch (...) {
     const auto cause = rejection_from_handler(node(), handler.label, handler.request, body.first);
     const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
-    // Unlike an entity, the object keeps what a stopped handler has changed.
+    // A rejection promises that nothing has changed. If a bug or a limit has stopped the handler
+    // halfway, the object keeps the changes so far, so the outcome is unknown.
     request.finish(is_bug || budget->has_stopped()
                        ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
                        : call_outcome::rejected(cause.reason, cause.text, cause.code));
@@ -255,7 +279,8 @@ void actor_host::run_step(actor_request& request, const request_body& body,
   budget.reset();
   has_answered = true;
 
-  // Inside another handler, the proxy must not run, so it gets the outcome by a message.
+  // finish_on_loop() saves a message by calling the proxy directly. That is not allowed if this
+  // step runs inside another handler, which a current budget reveals.
   if (request_budget::current())
     request.finish(std::move(outcome));
   else
@@ -329,7 +354,7 @@ void actor_host::stop_object() {
   if (is_object_stopped()) return;
   const bool has_started = lifecycle_ == lifecycle::running;
   // Take no more requests. Those that wait go back to their callers' nodes, for the next instance.
-  announce(false);
+  announce(/*is_live=*/false);
   queue_.clear();
   gate_->clear();
   scope_.begin_stop();
@@ -366,9 +391,10 @@ void actor_host::report_cut_off(const char* step) {
 
 void actor_host::on_exit() {
   node_actor::on_exit();
-  announce(false);
+  announce(/*is_live=*/false);
   queue_.clear();
-  // A call must not be repeated after an exception, because it may make the next instance throw.
+  // End the open requests. The reason STOPPING lets an idempotent call go to another instance.
+  // After an exception it must not, because the same call might make that instance throw too.
   const bool has_thrown =
       fail_state() != caf::exit_reason::user_shutdown && fail_state() != caf::exit_reason::kill;
   const auto reason = has_thrown ? message::Reason::UNREACHABLE : message::Reason::STOPPING;
@@ -402,7 +428,8 @@ void actor_host::destroy_object() {
   transport_.reset();
 }
 
-// The transport sends some calls of stop() from a deferred task, which is already in the mailbox.
+// Ends this actor once stop() has ended, and no request must be awaited. The quit is deferred,
+// because the last calls of stop() may still wait for a task in the mailbox that sends them.
 void actor_host::quit_if_drained() {
   if (lifecycle_ == lifecycle::stopped && (open_requests_.empty() || !drains_requests()))
     defer([this] { quit(caf::exit_reason::user_shutdown); });

@@ -23,12 +23,16 @@ shared_function<void()> actor_scope::after(any_duration delay, task work) {
   };
 }
 
-/// The node's clock cannot cancel a timer, so an idle timeout that each request moves would leave
-/// an entry there for each request. The clock therefore gets only wake-ups that precede all pending
-/// ones. Each runs at most one timer, so that the host checks its lease in between.
+/// Asks the node's clock to wake this actor for its first timer.
 ///
-/// An entry also keeps the memory of an ended actor. No wake-up is therefore further away than the
-/// actor's age, or short connections with a long idle timeout would fill the node's memory.
+/// The node's clock cannot cancel a timer. An idle timeout that is set again at each request would
+/// leave one entry there for each request. So the timers stay in this object, and the clock gets a
+/// *wake-up* only if none is pending at or before that time. Each wake-up runs at most one timer,
+/// so that the host can check its lease in between.
+///
+/// A pending wake-up also keeps the memory of an ended actor. Many short connections with a long
+/// idle timeout would thus fill the node's memory. No wake-up is therefore further away than the
+/// actor's age, or a second.
 void actor_scope::request_wake_up() {
   if (timers_.empty()) return;
   const auto first = timers_.begin()->first.first;
@@ -79,9 +83,16 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
                                                            node().ports.crash_recorder,
                                                            stop_.get_token(), observes_stop}};
   if (!job_owner_) job_owner_ = std::make_shared<job_owner>();
-  post(runner, submit_job{receiver_.name, receiver_.concurrency, body, may_act_, host_.address(),
-                          job_owner_, task{[this, id, user, body] { finish_job(id, user, *body); }},
-                          request && request->is_open() ? request : nullptr, host_.now(), user});
+  post(runner, submit_job{.actor = receiver_.name,
+                          .concurrency = receiver_.concurrency,
+                          .body = body,
+                          .may_start = may_act_,
+                          .owner = host_.address(),
+                          .object = job_owner_,
+                          .on_end = task{[this, id, user, body] { finish_job(id, user, *body); }},
+                          .request = request && request->is_open() ? request : nullptr,
+                          .submitted_at = host_.now(),
+                          .user = user});
 }
 
 void actor_scope::finish_job(std::uint64_t id, std::uint32_t user, const job_body& ended) {
@@ -117,7 +128,9 @@ void actor_scope::log(std::string_view text) const {
                                 {{"actor", receiver_.name}, {"text", entities::shortened(text)}});
 }
 
-// Through the clock, a simulation runs the task in the actor's own node.
+// The returned function may be called on any thread. It posts by a timer without a delay, because a
+// simulation then runs the task in the actor's own node. A task from before drop_callbacks() does
+// nothing.
 shared_function<void(shared_function<void()>)> actor_scope::poster() {
   return [this, address = host_.address(), drop_count = drop_count_](shared_function<void()> f) {
     const auto alive = caf::actor_cast<caf::actor>(address);
@@ -128,12 +141,13 @@ shared_function<void(shared_function<void()>)> actor_scope::poster() {
   };
 }
 
-// The jobs stay in `jobs_`, because they keep their slots.
+// The jobs keep running, and still count toward the limits, so only their callbacks are replaced.
 void actor_scope::drop_callbacks() {
   ++drop_count_;
   wake_ups_.clear();  // The host may have dropped their messages.
   for (auto& [id, on_end] : jobs_) on_end = [](const call_outcome&) {};
-  // The destructor of a capture may cancel a timer, so no container destroys its own elements.
+  // Move the timers and watchers out before they are destroyed, at the end of this function. The
+  // destructor of a capture may cancel a timer, and must not find the map half destroyed.
   const auto timers = std::exchange(timers_, {});
   const auto node_watchers = std::exchange(node_watchers_, {});
 }

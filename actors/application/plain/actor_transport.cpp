@@ -1,3 +1,13 @@
+// Carries the calls and watches of one plain actor, the *host*. All of it runs on the event loop.
+//
+// A call passes start_call(), submit() and route(). submit() applies the limits. route() sends a
+// request for a service or an entity to the service's gateway, and one for a plain actor to the
+// actor proxy. The outcome returns as a task in the host's mailbox. A watch goes to the watch hub,
+// which offers each new value to an actor_subscription.
+//
+// A *sequence* is the calls of the host to one receiver for one end user. They keep their order, so
+// a call that fails also fails those behind it. If the host serves a TCP connection, each pending
+// call also occupies *room* at the connection's port (port_calls.hpp).
 #include "actors/application/plain/actor_transport.hpp"
 
 #include "actors/application/calls/actor_proxy.hpp"
@@ -17,6 +27,7 @@
 
 namespace understudy {
 
+/// Lets the host pause all of its watches, for example while its socket cannot take more output.
 struct held_watches {
   bool is_held = false;
   std::vector<std::weak_ptr<subscription>> refused;  ///< These wait for a `resume_watch`.
@@ -62,7 +73,7 @@ class actor_subscription final : public subscription {
   std::shared_ptr<log_sink> log_;
   std::shared_ptr<detail::watch_state> watch_;
   std::weak_ptr<held_watches> all_;
-  std::shared_ptr<const watched_value> last_state_;
+  std::shared_ptr<const watched_value> last_state_;  ///< Always null for the watch of a query.
 };
 
 /// Returns the receiver of `to`. Throws `rejected` if the class is unknown or the key is invalid.
@@ -91,7 +102,7 @@ void check_service_name(const node_context& node, const std::string& name) {
 }
 
 /// Removes the end user from `options`, and returns that user. Requests with different options
-/// cannot share a batch, so the caller travels in the Invoke.
+/// cannot share a batch, so the user travels in each request's Invoke instead.
 /// Throws `rejected` if the end user is invalid.
 principal take_caller(submit_options& options) {
   if (options.on_behalf_of)
@@ -100,13 +111,14 @@ principal take_caller(submit_options& options) {
   return std::exchange(options.on_behalf_of, std::nullopt).value_or(principal{});
 }
 
-/// Gives the idempotency key of a public request the scope that it has over HTTP without a login,
-/// so that a retry may take either way. The key of a private message gets another scope, because a
-/// client could otherwise block the message by using its key first.
+/// Combines the call's idempotency key with its caller, so that the keys of different callers do
+/// not collide. A public request gets the same key as over HTTP without a login, so that a retry
+/// may take either way. A private message gets a key that no client can produce. Otherwise a client
+/// could use the key first, and the message would be dropped as a duplicate.
 void scope_idempotency_key(execute_request& call, const principal& caller, bool is_public) {
   auto& key = call.options.idempotency_key;
   if (key == 0) return;
-  // No user has this name.
+  // The empty name is that of an anonymous HTTP client. No user can have the name "(program)".
   key = idempotency_key_of(is_public ? "" : "(program)", caller.name, std::to_string(key));
   if (is_public) call.flow.user = request_flow::user_of("");
 }
@@ -130,7 +142,8 @@ struct outcome_delivery {
   call_outcome outcome;
 };
 
-/// Like deliver_in(), for a function that is certain to be called once.
+/// Returns a callback that runs `handler` in a task of `host`. The callback moves the handler away,
+/// and so must be called only once.
 outcome_handler post_outcome_to(node_actor& host, outcome_handler&& handler) {
   return [to = host.address(), handler = std::move(handler)](call_outcome&& result) mutable {
     auto delivery = std::make_shared<outcome_delivery>(std::move(handler), std::move(result));
@@ -138,13 +151,14 @@ outcome_handler post_outcome_to(node_actor& host, outcome_handler&& handler) {
   };
 }
 
-/// Ties `room`, which may be null, to `handler`. The gateway holds the handler until the outcome,
-/// even if the caller has ended.
+/// Makes `handler` hold `room`, which may be null. The room then stays occupied until the call has
+/// its outcome, even if the calling actor ends earlier.
 void keep_until_outcome(const detail::port_calls::ticket& room, outcome_handler& handler) {
   if (!room) return;
   handler = [room, inner = std::move(handler)](call_outcome&& result) { inner(std::move(result)); };
 }
 
+/// Wraps `request` in a message::Invoke. A request without a body reads the entity's state.
 std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& request,
                                                  const detail::receiver_info& entity,
                                                  const principal& caller) {
@@ -156,8 +170,9 @@ std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& req
   return make_invoke(parts);
 }
 
-/// Makes `call`, for a handler with a responder, wait for the reply until its timeout, or until
-/// `caller` has expired.
+/// Prepares `call` for an entity that may keep the request open, and reply later. The first outcome
+/// then only says that the request is accepted. This function replaces the call's callback by one
+/// that waits for the real reply, until the timeout or until `caller` has expired.
 void await_late_reply(node_actor& host, const std::string& service, execute_request& call,
                       const std::string& resumed, std::weak_ptr<void> caller) {
   const auto timeout = detail::timeout_or(call.options.timeout, host.node().timing.request_timeout);
@@ -167,7 +182,8 @@ void await_late_reply(node_actor& host, const std::string& service, execute_requ
     // The entity has replied at once, or has rejected the request.
     auto result = late.unwrap(std::move(first));
     if (result.kind != outcome_kind::accepted) return callback(std::move(result));
-    // The timer ends the wait even if the hub or the gateway has stopped.
+    // The request is open. The reply and the timer now race, and `finish` passes only the first on.
+    // At the timeout, the outcome stays "accepted", even if the watch hub has stopped.
     const auto finish = [pending = std::make_shared<outcome_handler>(callback)](call_outcome last) {
       if (*pending) std::exchange(*pending, nullptr)(std::move(last));
     };
@@ -221,9 +237,10 @@ void actor_transport::submit(detail::call_request&& request, outcome_handler cal
     return reject(sequence_of(request), Reason::OVERLOADED,
                   "too many calls of this port's connections wait for an outcome");
   // An earlier call to the same receiver was invalid, and its callback has not run yet.
-  const auto sequence = failed_sequences_.empty() ? 0 : sequence_of(request);
-  if (sequence != 0 && failed_sequences_.contains(sequence))
-    return reject(0, Reason::OUT_OF_ORDER, earlier_call_failed_text);
+  constexpr std::uint64_t no_sequence = 0;
+  const auto sequence = failed_sequences_.empty() ? no_sequence : sequence_of(request);
+  if (sequence != no_sequence && failed_sequences_.contains(sequence))
+    return reject(no_sequence, Reason::OUT_OF_ORDER, earlier_call_failed_text);
   try {
     route(request, callback, room);
   } catch (const rejected& e) {
@@ -231,8 +248,9 @@ void actor_transport::submit(detail::call_request&& request, outcome_handler cal
   }
 }
 
-/// A callback never runs inside the function that made the call. Until it has run, the further
-/// calls of `sequence` fail too.
+/// Passes `rejection` to `callback` in a later task, because a callback must not run inside the
+/// function that made the call. Until then, the host cannot know of the failure, so its further
+/// calls of `sequence` are rejected too.
 void actor_transport::reject_later(std::uint64_t sequence, outcome_handler callback,
                                    call_outcome rejection) {
   failed_sequences_.insert(sequence);
@@ -256,11 +274,15 @@ std::size_t actor_transport::send_or_drop_queued() {
   return gateways_->send_or_drop_queued() + unreported_rejections;
 }
 
+/// Returns the id of the sequence to which `request` belongs, or 0 if the request has no order.
 std::uint64_t actor_transport::sequence_of(const detail::call_request& request) const {
   const auto& [to, key] = request.to;
+  // There is no order for a host that keeps none, a record-level request, the wait for an open
+  // request, a read at a weak level, or a call to any instance.
   if (order_ == 0 || !to || request.resume || !request.options.reads.allows_writes()) return 0;
   if (is_any_instance(host_.node(), request.to)) return 0;
   const auto user = request.options.on_behalf_of.value_or(principal{}).name;
+  // The length of the user's name keeps it apart from the key.
   return actor_key_of(fmt::format("{} {} {} {}{}", order_, to, user.size(), user, key)).value;
 }
 

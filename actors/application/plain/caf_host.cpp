@@ -1,3 +1,13 @@
+// Two actors take part. The *host* is a plain actor, and runs on the node's event loop. The *child*
+// is the program's CAF actor, and runs on the threads of CAF's scheduler.
+//
+// - From the child to the cluster: the child sends a CAF message to a *handle* (make_handle()). The
+//   handle wraps it in a caf_call, and passes it to the host, which makes the call.
+// - From the cluster to the child: the host sends each request on with forward().
+//
+// A *ping* is a request that CAF itself answers, in the order of the child's mailbox. Its response
+// shows that the child has handled all earlier messages. While the host waits for a ping, it closes
+// its request gate, so that further requests wait in the host, where limits and deadlines apply.
 #include "actors/application/plain/caf_host.hpp"
 
 #include <understudy/caf.hpp>
@@ -13,43 +23,64 @@ namespace understudy::detail {
 
 namespace {
 
-/// Sends `request` to `child`, and runs `f` on the thread that responds. The sender owns `f`. If
-/// the CAF actor drops its promise, that destroys the request's responder.
+/// Returns true if `response` reports a failure. An error without a code stands for success.
+bool is_failure_response(const caf::message& response) {
+  return response.match_elements<caf::error>() && response.get_as<caf::error>(0);
+}
+
+/// Sends `request` to `child`, and calls `callback` with the response, on the thread that responds.
+///
+/// Each request has a temporary sender of its own, which owns `callback`. If the child drops the
+/// request without responding, the sender is destroyed, and with it all that `callback` holds.
 void ask_caf_actor(caf::actor_system& system, const caf::actor_addr& child, caf::message request,
-                   caf_host::on_response f) {
-  const auto sender = make_callback_actor(system, [f](caf_mail mail) {
-    // The CAF actor may also send other messages to this sender, which are not for `f`.
-    if (mail.id.is_response()) f(mail.content);
+                   caf_host::on_response callback) {
+  // The child may also send ordinary messages to the sender of a request. These are ignored.
+  const auto sender = make_callback_actor(system, [callback](caf_mail mail) {
+    if (mail.id.is_response()) callback(mail.content);
   });
+
+  // Any id other than 0 marks the message as a request. The sender makes only this one.
+  constexpr std::uint64_t request_number = 1;
   send_mail(caf::actor_cast<caf::strong_actor_ptr>(child),
-            {caf::actor_cast<caf::strong_actor_ptr>(sender), caf::make_message_id(1), request});
+            {.sender = caf::actor_cast<caf::strong_actor_ptr>(sender),
+             .id = caf::make_message_id(request_number),
+             .content = request});
 }
 
 }  // namespace
 
+// -- From the child to the cluster
+
 caf_call::~caf_call() {
+  // Without a response, the child would wait for ever. After a response, fail() does nothing.
   fail({is_started_ ? outcome_kind::unknown : outcome_kind::rejected, message::Reason::NONE,
         "the owner of the handle has ended, or has lost its lease"});
 }
 
 void caf_call::reply(caf::message content) {
+  // Clearing the sender ensures that there is only one response.
   const auto sender = std::exchange(mail_.sender, nullptr);
-  // A message that was not sent as a request gets a reply only if there is one, and no empty
-  // message.
+  // A request always needs a response. The sender of any other message gets only a reply with
+  // content, as it would from a CAF actor.
   if (mail_.id.is_request() || !content.empty())
     send_mail(sender, {mail_.receiver, mail_.id.response_id(), std::move(content)});
 }
 
-// An error that nobody has requested would end its receiver.
 void caf_call::fail(const call_outcome& outcome) {
+  // A CAF actor quits if it receives an error that is not the response to a request. The sender of
+  // any other message is therefore not told.
   if (!mail_.id.is_request()) mail_.sender = nullptr;
   if (mail_.sender) reply(caf::make_message(error_of_outcome(outcome)));
 }
 
-// If the host has ended or has lost its lease, it drops the task, and so rejects the call.
 caf::actor caf_link::make_handle(starter start) const {
   return make_callback_actor(*system, [link = *this, start](caf_mail mail) {
+    // This runs on the sender's thread. A reply from the handle may be answered in turn, which must
+    // not start another call.
     if (mail.id.is_response()) return;
+
+    // The call starts on the event loop. A host that has ended or has lost its lease drops the
+    // task, and the destructor of the caf_call then sends the rejection.
     post(caf::actor_cast<caf::actor>(link.host),
          task{[&object = *link.object, start, call = std::make_shared<caf_call>(std::move(mail))] {
            if (!start(object, call))
@@ -59,14 +90,19 @@ caf::actor caf_link::make_handle(starter start) const {
   });
 }
 
+// -- From the cluster to the child
+
 void caf_host::start() {
   auto& host = scope("start()").host();
   link_ = {&host.system(), host.address(), this};
   const auto child = spawn_({node().name, start_context(), link_});
   if (!child) throw std::invalid_argument{"the function has spawned no CAF actor"};
   child_ = child.address();
-  // The CAF actor ends with its host.
-  // CAF 0.17 sets a kill aside during await(), and a response brings back only its own priority.
+
+  // The child ends with its host. It gets two kills, one with high and one with normal priority.
+  // The first overtakes a full mailbox. The second is for a child that is inside await(): CAF 0.17
+  // then postpones all other messages, and after the response it looks again only at those with the
+  // response's priority. The first kill would stay postponed.
   host.attach_functor([child] {
     kill_now(child);
     caf::anon_send_exit(child, caf::exit_reason::kill);
@@ -86,39 +122,52 @@ void caf_host::start() {
 }
 
 void caf_host::forward(caf::message request, on_response on_reply) {
-  // A response ends the request: as a reply, or with the outcome that its error stands for.
-  const auto open = request_scope::current();
-  const auto on_result = in_host([this, on_reply, open](const caf::message& response) {
-    if (!response.match_elements<caf::error>() || !response.get_as<caf::error>(0))
-      return on_reply(response);
+  // The request takes three steps, which are written from the last to the first, because each
+  // callback holds those that follow:
+  // 1. The host sends a first ping, and closes its gate.
+  // 2. on_running: the child responds, and the request and a second ping are sent.
+  // 3. on_result and on_idle: the child responds to both. If it replies to the request by a
+  //    promise, the ping's response may come long before the reply.
+
+  // Step 3, on the event loop: the response ends the request, with a reply or with the outcome that
+  // its error stands for.
+  const auto open_request = request_scope::current();
+  const auto on_result = in_host([this, on_reply, open_request](const caf::message& response) {
+    if (!is_failure_response(response)) return on_reply(response);
     auto ended = outcome_of_error(*link_.system, response.get_as<caf::error>(0));
     ended.text = cut_rejection_text(ended.text);
     ended.code = checked_error_code(std::move(ended.code));
-    open->finish(std::move(ended));
+    open_request->finish(std::move(ended));
   });
 
-  // The ping behind the request tells when the handler has returned. That ends the blame, and
-  // admits the next request.
-  const auto work =
+  // Step 3, on the child's thread: the request's handler has returned. A crash of the thread no
+  // longer counts against the request, and the gate admits the next one.
+  const auto blamed_work =
       std::make_shared<unscoped_work>(context_of(node()).ports.crash_recorder, current_work());
-  const auto on_idle = [work, release = hold_requests()](const caf::message& response) {
-    work->end();
-    release(response);
+  const auto on_idle = [blamed_work, open_gate = hold_requests()](const caf::message& response) {
+    blamed_work->end();
+    open_gate(response);
   };
-  // The actor is running while it responds, so it takes the request next, on the same thread.
-  const auto on_running = [work, request, on_result, on_idle, system = link_.system,
+
+  // Step 2, on the child's thread: the child is running while it responds, so it takes the request
+  // next, on this thread. From now on, a crash of the thread counts against the request. An error
+  // means that the child has ended, and will run nothing.
+  const auto on_running = [blamed_work, request, on_result, on_idle, system = link_.system,
                            child = child_](const caf::message& response) {
-    if (!response.match_elements<caf::error>()) work->begin();
+    if (!response.match_elements<caf::error>()) blamed_work->begin();
     ask_caf_actor(*system, child, request, on_result);
     ask_caf_actor(*system, child, make_ping(), on_idle);
   };
+
+  // Step 1, on the event loop. hold_requests() has closed the gate above.
   ask_caf_actor(*link_.system, child_, make_ping(), on_running);
 }
 
-// An error means that the CAF actor has ended. The requests then wait for the next instance.
 caf_host::on_response caf_host::hold_requests() {
   return in_host([release = gate_->hold(message::Reason::OVERLOADED, "its CAF actor")](
                      const caf::message& response) {
+    // An error means that the child has ended. The gate then stays closed, so that the waiting
+    // requests go to the next instance.
     if (!response.match_elements<caf::error>()) release();
   });
 }

@@ -1,3 +1,14 @@
+// The file has two actors. connection_listener, at the end, accepts sockets, and spawns a
+// connection_host for each. That host runs the program's `connection` object, `client_`, which the
+// comments call "the actor". "The client" is the other end of the socket.
+//
+// The host is a state machine (see `phase`). Events only change flags or wake the host. After each
+// message, after_message() does whatever has become possible: it starts the actor, passes input to
+// it, writes its output, or stops it.
+//
+// All connections of a port share a bound on pending calls (port_calls.hpp). The actor's start(),
+// its stop() and each piece of input may start calls, and so need *room* under that bound. Without
+// room, the connection queues for a *turn*. A *job* is work of the actor on another thread.
 #include "actors/application/plain/connection_host.hpp"
 
 #include "actors/application/plain/actor_host.hpp"
@@ -18,7 +29,8 @@
 
 namespace understudy::detail {
 
-/// Logs nothing, unlike the exception handler of node_actor.
+/// Converts an exception to an exit reason. Logs nothing, unlike the exception handler of
+/// node_actor, because the listener reports the failure.
 static caf::error exit_reason_of(const std::exception_ptr& thrown) try {
   std::rethrow_exception(thrown);
 } catch (const std::exception& e) {
@@ -36,7 +48,8 @@ static running_work work_of_connection(const receiver_info& receiver,
                                   sender_id_of(socket.certificate_login.user, socket.peer));
 }
 
-/// A certificate stays valid for TLS after its user has been removed.
+/// Returns the client's address and user. A certificate stays valid for TLS after its user has been
+/// removed, so the user counts only if it still exists, or if the node has no users at all.
 static connection_peer peer_of_connection(const node_context& node, const accepted_socket& socket) {
   connection_peer peer;
   if (auto address = parse_endpoint(socket.peer)) {
@@ -50,7 +63,8 @@ static connection_peer peer_of_connection(const node_context& node, const accept
   return peer;
 }
 
-/// Is also the transport of its object, in order to count the pending calls.
+/// Runs the actor of one connection. The actor's calls and watches pass through this object on
+/// their way to `next_`, so that it can count them.
 class connection_host final : public actor_host, private call_transport {
  public:
   connection_host(caf::actor_config& config, node_ptr context, const receiver_info& receiver,
@@ -66,8 +80,10 @@ class connection_host final : public actor_host, private call_transport {
     client_.peer_ = peer_of_connection(node(), *socket_);
     // The port bounds the calls of all its connections together.
     if (auto* cluster = cluster_transport()) cluster->count_calls_in(port_, address_);
-    // The calls and the jobs of different connections take turns. The turns of jobs go by rising
-    // number, so a round would never end if new connections got higher numbers.
+    // The calls and the jobs of different connections take turns, so each connection acts as a user
+    // of its own. The job runner serves the users by rising number, and then starts again. If new
+    // connections got ever higher numbers, it would never return to the old ones, so the id is
+    // inverted.
     set_sender_key({socket_->id});
     scope().default_user = static_cast<std::uint32_t>(~socket_->id);
     set_own_work(work_of_connection(receiver, *socket_));
@@ -105,14 +121,15 @@ class connection_host final : public actor_host, private call_transport {
   };
   /// The connection's place in the port's queue.
   struct awaited_turn {
-    port_calls::ticket granted;
+    port_calls::ticket granted;  ///< Null while the connection waits.
   };
 
   static constexpr std::size_t read_bytes_max = 16u << 10;  ///< One TLS record.
   /// Input waits while the pending calls hold more than this. A call without its body holds about
   /// `call_bytes`, so that 128 small calls may be pending.
   static constexpr std::size_t call_bytes = 2u << 10, pending_bytes_max = 128 * call_bytes;
-  /// Each byte of a piece may start one more call.
+  /// The actor gets its input in pieces of this size. Each byte may start a call, so a piece is as
+  /// large as the number of calls that one turn reserves.
   static constexpr std::size_t piece_bytes_max = port_calls::turn_calls;
   /// A client whose output has been backed up for this long is a slow reader.
   static constexpr duration slow_reader_time = std::chrono::milliseconds{250};
@@ -125,6 +142,7 @@ class connection_host final : public actor_host, private call_transport {
   }
 
   void announce(bool) override {}  // The actor has no address.
+  /// Returns true if the actor's callbacks may run: until it closes, and again during its stop().
   bool may_run() const override {
     return phase_ == phase::stopping || (phase_ < phase::closing && !client_.is_closing_);
   }
@@ -162,7 +180,9 @@ class connection_host final : public actor_host, private call_transport {
     deliver_input();
     const bool is_input_complete = socket_->has_input_ended() && input_.empty();
     if (is_input_complete || is_stopping()) phase_ = phase::draining;
-    // The client may have left, and the actor may go on for ever.
+
+    // A client that has closed one direction may be gone. Its actor could stay busy for ever, so it
+    // gets a time limit.
     const bool may_have_left = is_input_complete || socket_->is_output_broken();
     if (may_have_left && !has_deadline_) {
       has_deadline_ = true;
@@ -170,6 +190,8 @@ class connection_host final : public actor_host, private call_transport {
     }
   }
 
+  /// Returns true if the actor or the socket has closed, the time is up, or the draining is
+  /// complete.
   bool must_close() {
     if (client_.is_closing_ || socket_->is_closed() || has_expired_) return true;
     // A paused actor may still hold commands of its client.
@@ -201,8 +223,9 @@ class connection_host final : public actor_host, private call_transport {
     end();
   }
 
-  /// Messages will run again for the sake of stop(). Without this, a timer that marks the client as
-  /// online could overtake the stop() that marks it as offline.
+  /// Cancels the actor's timers, callbacks and watches before a stop() that is a coroutine. Such a
+  /// stop() needs the actor to handle messages again. An old timer that marks the client as online
+  /// could then run after stop() has marked it as offline.
   void drop_callbacks() {
     scope().drop_callbacks();
     for (const auto& each : std::exchange(calls_, {})) each->drop_callback();
@@ -250,8 +273,8 @@ class connection_host final : public actor_host, private call_transport {
 
   bool awaits_turn() const { return turn_ && !turn_->granted; }
 
-  /// Returns true if the actor may take one step that starts calls. Otherwise, this host gets a
-  /// message in its turn.
+  /// Returns true if the actor may now run code that starts calls. Otherwise queues the connection
+  /// for a turn, and the host is woken when that turn has come.
   bool take_room() {
     if (awaits_turn()) return false;
     // A granted turn is used up by this step.
@@ -269,7 +292,8 @@ class connection_host final : public actor_host, private call_transport {
     return false;
   }
 
-  /// The task that usually sends the calls no longer runs once the connection is closing.
+  /// Sends the calls that the actor has just made, and counts those that cannot leave as lost. A
+  /// task usually sends them, but the actor's tasks no longer run once the connection is closing.
   void send_queued_calls() {
     if (auto* cluster = cluster_transport())
       for (auto dropped = cluster->send_or_drop_queued(); dropped > 0; --dropped)
@@ -309,7 +333,9 @@ class connection_host final : public actor_host, private call_transport {
     input_ = rest;
   }
 
-  /// The client may have opened this connection before it crashed or blocked another node.
+  /// Returns true if the client's input may run. A client that has crashed nodes is refused when it
+  /// connects, but it may have opened this connection earlier. Its socket is then aborted. If the
+  /// client only seems to block another node, its input pauses for one heartbeat.
   bool is_client_admitted() {
     const auto parked = check_parked(node(), own_work());
     if (!parked) return true;
@@ -342,8 +368,10 @@ class connection_host final : public actor_host, private call_transport {
     socket_->hold(input_.size() + pending_bytes_ + scope().job_count() * call_bytes);
   }
 
-  /// Unsent output holds the input back, but a client that reads a large reply slowly would then
-  /// look idle. Its input therefore flows again after a moment, until the backlog grows.
+  /// Decides how much unsent output may build up before the input stops. At first, any unsent byte
+  /// stops the input. But a client that reads a large reply slowly would then have none of its
+  /// further requests read, and would look idle. After a moment, the host therefore tolerates the
+  /// present backlog, and the input flows until the backlog has grown further.
   void track_backlog() {
     const auto unsent = socket_->unsent_bytes();
     if (unsent == 0) tolerated_backlog_ = 0;
@@ -357,7 +385,8 @@ class connection_host final : public actor_host, private call_transport {
                   }});
   }
 
-  /// A client that pipelines, or that has stopped reading, must not raise its backlog step by step.
+  /// The first backlog is always tolerated. A larger one is not if the client has more requests
+  /// queued, or has stopped reading, because it could then raise its backlog without bound.
   bool may_tolerate_backlog() const {
     constexpr std::size_t backlog_bytes_max = 16u << 20;
     if (tolerated_backlog_ == 0) return true;
@@ -365,7 +394,8 @@ class connection_host final : public actor_host, private call_transport {
            socket_->unsent_bytes() < backlog_bytes_max;
   }
 
-  /// The messages in the mailbox run first, so that their writes share a system call.
+  /// Schedules a flush, after which after_message() runs again. The messages that are already in
+  /// the mailbox run first, so that their output shares one system call.
   void wake() {
     if (is_awake_) return;
     is_awake_ = true;
@@ -387,7 +417,8 @@ class connection_host final : public actor_host, private call_transport {
         "Input, calls, and runs of start() or stop() that a connection's end has cut off",
         {{"protocol", name()}, {"kind", what}});
     losses.add();
-    // Nobody scrapes a node that shuts down. Clients cause the losses, so the lines get ever rarer.
+    // Nobody scrapes the metrics of a node that shuts down, so the log has the losses too. Clients
+    // could flood the log, so it gets a line only when the total reaches a power of two.
     if (const auto total = static_cast<std::uint64_t>(losses.value()); std::has_single_bit(total))
       node().ports.log->write(severity::warning, "connection_loss",
                               {{"protocol", name()}, {"kind", what}, {"total", total}});
@@ -396,14 +427,14 @@ class connection_host final : public actor_host, private call_transport {
   connection& client_;
   std::shared_ptr<accepted_socket> socket_;
   const std::string address_ = client_address_of(socket_->peer);
-  call_transport& next_;
-  unsigned jobs_max_;
+  call_transport& next_;  ///< Receives the actor's calls and watches.
+  unsigned jobs_max_;     ///< With more jobs than this, the input waits.
   std::shared_ptr<port_calls> port_;
   std::shared_ptr<awaited_turn> turn_;  ///< Null unless the connection has asked for a turn.
   phase phase_ = phase::starting;
   std::list<std::shared_ptr<call_state>> calls_;  ///< The pending calls.
   std::vector<std::weak_ptr<watch_state>> watches_;
-  std::size_t pending_bytes_ = 0;
+  std::size_t pending_bytes_ = 0;      ///< The estimated memory of `calls_`.
   std::string input_;                  ///< Has been read, but not yet passed to the object.
   std::size_t tolerated_backlog_ = 0;  ///< The unsent bytes that do not hold back the input.
   bool has_backlog_timer_ = false;
@@ -415,6 +446,7 @@ class connection_host final : public actor_host, private call_transport {
 
 namespace {
 
+/// Accepts the connections of one port, and spawns a connection_host for each.
 class connection_listener final : public node_actor {
  public:
   connection_listener(caf::actor_config& config, node_ptr context, app_actor definition,
@@ -497,7 +529,8 @@ class connection_listener final : public node_actor {
           node(), {key, class_name(definition_.connection->class_id), cause, count}, {});
   }
 
-  /// The last bytes of the closing sockets get a moment to leave.
+  /// Ends a shutdown once all hosts have ended. Sockets that are still closing get a moment to send
+  /// their last bytes.
   void quit_if_drained() {
     if (is_stopping() && hosts_.empty())
       after(server_->size() == 0 ? duration{} : node().timing.heartbeat_timeout,
@@ -527,7 +560,8 @@ caf::actor spawn_connection_listener(caf::actor_system& system, const node_ptr& 
 caf::actor spawn_connection(caf::actor_system& system, const node_ptr& node,
                             const receiver_info& receiver, std::shared_ptr<actor> object,
                             std::shared_ptr<accepted_socket> socket, call_transport& transport) {
-  const auto idle_port = std::make_shared<port_calls>(0, [] {});
+  // No other connection shares this port, and nothing ever frees its room.
+  const auto idle_port = std::make_shared<port_calls>(/*port_id=*/0, /*on_release=*/[] {});
   return system.spawn<connection_host>(node, receiver, object, std::move(socket), &transport,
                                        idle_port);
 }

@@ -52,6 +52,7 @@ class job_runner final : public node_actor {
   }
 
  private:
+  /// When a job has ended, and how long it has run.
   struct ended_job {
     time_point at;
     duration length{};
@@ -60,6 +61,7 @@ class job_runner final : public node_actor {
     std::shared_ptr<job_body> body;
     std::shared_ptr<job_owner> object;
   };
+  /// The slots of one plain actor, and the jobs that wait for them.
   struct job_pool {
     unsigned running = 0;
     std::multimap<std::uint32_t, submit_job> waiting;  ///< By user, then in the order of arrival.
@@ -98,12 +100,15 @@ class job_runner final : public node_actor {
     return request->is_open() && now + length < request->wait_limit(job.submitted_at);
   }
 
+  /// Ends `job` without running it, and tells its owner.
   static void drop(const submit_job& job) {
     job.body->is_dropped = true;
     post(caf::actor_cast<caf::actor>(job.owner), job.on_end);
   }
 
-  /// Drops jobs while no slot becomes free, so that their callers get a rejection and no timeout.
+  /// Checks the waiting jobs once per heartbeat, and drops those that would end too late. Otherwise
+  /// they would wait until a slot is free, and their callers would get a timeout instead of a
+  /// rejection.
   void schedule_sweep(job_pool& pool) {
     if (pool.waiting.empty() || pool.is_sweep_scheduled) return;
     pool.is_sweep_scheduled = true;
@@ -117,6 +122,7 @@ class job_runner final : public node_actor {
     });
   }
 
+  /// Fills the free slots. The users take turns, so that one user's jobs cannot starve the others.
   void start_waiting(job_pool& pool) {
     while (!pool.waiting.empty() && pool.running < pool.waiting.begin()->second.concurrency) {
       auto next = pool.waiting.upper_bound(pool.last_user);  // Round robin.
@@ -157,6 +163,7 @@ class job_runner final : public node_actor {
     return std::ranges::all_of(pools_, [](const auto& each) { return each.second.running == 0; });
   }
 
+  /// Starts a graceful shutdown, which ends with the last running job, or at a time limit.
   void await_running_jobs() {
     if (is_idle()) return quit();
     // A job that has only just been told to stop needs a moment to notice.
@@ -167,7 +174,8 @@ class job_runner final : public node_actor {
     report_progress();
   }
 
-  /// The heartbeat monitor has already stopped, and without its ticks the event loop looks stalled.
+  /// Keeps the stall detector quiet during the shutdown. The heartbeat monitor usually shows it
+  /// that the event loop runs, but has already stopped.
   void report_progress() {
     node().ports.busy_heartbeat->on_loop_iteration();
     after(node().timing.heartbeat, [this] { report_progress(); });

@@ -48,7 +48,8 @@ detail::actor_scope& actor::scope(const char* member) const {
                            "job, on another thread, or after the actor has ended")};
 }
 
-// An exception from a destructor would end the process.
+// Like scope(), for a member that registers a callback. In the actor's destructor, that callback
+// would never run. This only logs the mistake, because an exception there would end the process.
 detail::actor_scope& actor::scope_for_callback(const char* member) const {
   auto& checked = scope(member);
   if (lifetime_->stop_requested())
@@ -70,7 +71,8 @@ timer_handle actor::after(any_duration delay, shared_function<void()> f) {
       own.after(delay, task{continue_current_work(own.node().ports, std::move(f))})};
 }
 
-// Unlike a timer, a call passes the current request on to the rest of the coroutine.
+// The coroutine awaits a call_state, which the timer completes. As after any call, the rest of the
+// coroutine then still belongs to the current request.
 timer_awaiter actor::after(any_duration delay) {
   const auto state = std::make_shared<detail::call_state>();
   after(delay, [state] { state->complete({outcome_kind::done}); });

@@ -48,8 +48,9 @@ void await_answer(outbox& records, message::StoredMessage::Builder sent, bool is
   const auto work = sent.asReader();
   const auto owner = owner_at(work.getSender());
 
-  // The ticket is a hash of what identifies the send, and is never 0. A restore into more
-  // partitions lets the messages' numbers start again, but raises the serial.
+  // The ticket is a hash of everything that identifies the send. Its lowest bit is set, because 0
+  // means no ticket. The hash includes the partition's serial, because message numbers start again
+  // when a backup is restored into more partitions, whereas the serial only rises.
   const auto serial = stored_position(records.get(section::serial, ""))->getNumber();
   const auto identity = fmt::format("{}/{}{}/{}{}/{}/{}/{}", work.getSender().getService().cStr(),
                                     owner, work.getReceiver().getService().cStr(),

@@ -1,3 +1,28 @@
+// The runner lives for one transaction, in which one piece of the program, the *running code*,
+// executes: a handler, a step's function, an undo, or finished().
+//
+// 1. The constructor loads the flow.
+// 2. on_input() or run_due() finds the step to which the running code belongs, its *owner*. The
+//    handler of a request has no owner, unless it joins the running step.
+// 3. The code calls next(), retry(), wait() or fail(). These only record a *verdict*.
+// 4. advance() applies the verdict, and makes the next function due.
+// 5. write() stores the flow.
+//
+// The status of a step moves as follows. A step without anything to undo skips UNDOING.
+//
+//   RUNNING -> DONE or FAILED -> UNDOING -> UNDONE or NOT_UNDONE
+//
+// Terms:
+// - A step is *settled* once it is UNDONE or NOT_UNDONE.
+// - A step *may have acted* unless its answers prove that it has changed nothing. Only then does it
+//   need its undo.
+// - A *final* step cannot be undone, such as shipping. Once it has acted, the steps before it stay
+//   in effect too.
+// - An answer or a timer is *late* if its step has ended, or has cancelled that send.
+// - A failed step is *interrupted* if a cancellation or a timeout has failed it, and not its own
+//   work. Its late answers may then still show that it has succeeded.
+// - The sends of a step have *positions* from 1. The step has cancelled those up to
+//   `cancelled_through`.
 #include "runtime/entity/flows/step_runner.hpp"
 
 #include <understudy/steps.hpp>
@@ -145,9 +170,9 @@ flow_outcome step_runner::outcome() const {
           .error_code = has_failed ? error_code_ : ""};
 }
 
-/// Flows that start in the same millisecond in the partitions 0 and 1 have the same id. A restore
-/// may move the first flow into the new partition 1, so the current partition would not tell them
-/// apart.
+/// The id names the partition in which the flow has started, and not the current one. Flows that
+/// start in the same millisecond in the partitions 0 and 1 have the same `id_`. A restore may move
+/// the first of them into the new partition 1, where the two would collide.
 std::string step_runner::id_of_send(const step_tag& tag, std::uint64_t type,
                                     std::string_view send_name) const {
   const auto& name = std::ranges::find(steps_, tag.step, &started_step::number)->name;
@@ -231,20 +256,23 @@ void step_runner::retry() {
 
 void step_runner::wait() {
   auto* step = join_step();
-  // A late answer with which the step would go on waiting is no success; see on_answer().
+  // The handler of a late answer asks to keep waiting, so that answer has not completed the step.
+  // The step must not be revived; see on_answer().
   if (is_late_ && owner() != nullptr) is_interrupted_ = false;
   if (step == nullptr) return;
   if (step->state == status::UNDOING)
     throw std::logic_error{entity_.name + " calls wait() in an undo, which no request can end"};
 
-  // Waiting also overrides a rejected answer, unless the code has called fail() itself.
+  // A rejected answer has proposed a failure in on_answer(). Waiting withdraws it, unless the code
+  // has called fail() itself.
   step->is_waiting = true;
   step->is_leaving = false;
   if (verdict_ == verdict::none) failure_.reset();
 }
 
 void step_runner::fail(std::string reason, std::string code) {
-  // The step has already ended or failed. The late answer just counts as no success.
+  // The step has already ended or failed, and cannot fail again. But the handler has judged its
+  // late answer to be a failure, so an interrupted step must not be revived.
   if (is_late_) {
     if (owner() != nullptr) is_interrupted_ = false;
     return;
@@ -287,11 +315,13 @@ void step_runner::on_input(message::StoredMessage::Reader input) {
     --step->dead_timers;  // See count_dead_timer().
 }
 
+/// Records what `answer` tells about `step`, before the answer's handler runs.
 void step_runner::on_answer(started_step& step, message::StoredMessage::Reader answer) {
   const bool is_done = answer.getAnswer().isReply();
   const auto child = answer.getChildFlow();
 
-  // A rejection fails the step, unless the step has cancelled the send, or the handler objects.
+  // A rejection proposes to fail the step, unless the step has cancelled that send. The handler can
+  // still withdraw the failure, with next(), retry() or wait().
   is_late_ |= answer.getPosition() <= step.cancelled_through;
   if (!is_done && !is_late_) failure_ = {answer.getAnswer().getRejection(), answer.getErrorCode()};
   if (step.state == status::UNDOING) return;
@@ -301,23 +331,27 @@ void step_runner::on_answer(started_step& step, message::StoredMessage::Reader a
   const bool may_have_succeeded = is_done || answer.getIsAbandoned();
   step.may_have_acted |= cause_ == cause::answer && may_have_succeeded && !child.getIsUndone();
 
-  // An undo may take back a child flow past its final step only if that child has simply succeeded.
+  // The answer may come from a child flow that has passed its own final step. This step then
+  // becomes final too. The exception is a child that has succeeded for a step that has an undo and
+  // has not failed: that undo was written to take back a successful child.
   step.is_final |=
       child.getIsFinal() && (!step.has_undo || !is_done || step.state == status::FAILED);
   step.has_abandoned_child |= answer.hasChildFlow() && !is_done && !child.getIsUndone();
 
-  // A cancellation or a timeout may have interrupted a step that then succeeds after all. If all
-  // its work has succeeded and cannot be taken back, the cancellation counts as refused.
+  // Revive an interrupted step. Suppose that a timeout has failed the step "ship", but that its
+  // answers then report that the parcel has left. Shipping cannot be undone, so the flow had better
+  // continue. This needs a final step, all of whose answers have arrived and are successes.
   if (step.state != status::FAILED) return;
   is_interrupted_ &= is_done;
-  if (!is_interrupted_ || !step.is_final || work_.awaits_answer(step.number, 0)) return;
+  if (!is_interrupted_ || !step.is_final || work_.awaits_answer(step.number, /*after=*/0)) return;
   phase_ = phase::RUNNING;
   step.state = status::RUNNING;
   is_late_ = false;
   is_cancelled_ = false;
   is_interrupted_ = false;
   failed_step_.clear();
-  // The step has lost its timeout, and must not wait again.
+  // A step that also waited for a request or a timer cannot go on waiting, because its timeout was
+  // cancelled. It fails again, unless the answer's handler ends it.
   if (step.is_waiting) failure_ = {reason_, error_code_};
 }
 
@@ -351,7 +385,8 @@ void step_runner::run_due(detail::invocation& run) {
     return;
   }
 
-  // Record what this version promises, so that a later one without the undo is noticed.
+  // Store whether the step has an undo, and whether it is final. If a later version of the program
+  // lacks the undo, the flow then waits for an upgrade, instead of skipping the undo silently.
   step.has_undo = planned->undo != nullptr;
   step.is_final = planned->is_final;
   planned->run(run);
@@ -372,7 +407,8 @@ void step_runner::skip_due(detail::invocation& run, std::string reason, std::str
 ending step_runner::end_flow(detail::invocation& run) {
   ending end;
   if (phase_ == phase::UNDOING)
-    end = {shown_step_name(entity_, failed_step_), reason_, is_cancelled_, {}, error_code_};
+    end = {shown_step_name(entity_, failed_step_), reason_, is_cancelled_, /*not_undone=*/{},
+           error_code_};
   for (const auto& each : steps_)
     if (each.state == status::NOT_UNDONE)
       end.not_undone.push_back(shown_step_name(entity_, each.name));
@@ -397,6 +433,12 @@ ending step_runner::end_flow(detail::invocation& run) {
 
 // -- The operator
 
+/// What the operator's command does depends on where the flow is stuck:
+/// - It is running: its step fails, and the undos begin.
+/// - It is undoing, but was blocked by steps that this version lacks: these are given up.
+/// - It waits for an undo: that undo is given up.
+/// - It waits for the answers of a failed step: the sends are cancelled again.
+/// Whatever leaves a step without its undo needs `abandons`.
 void step_runner::fail_for_operator(std::string reason, bool abandons) {
   const auto require_abandon = [&](const started_step& step, const char* explanation) {
     if (!abandons)
@@ -433,7 +475,7 @@ void step_runner::fail_for_operator(std::string reason, bool abandons) {
     is_cancelled_ = true;
     fail_step(step.sent);
   } else if (was_blocked) {
-    // The flow can continue now.
+    // Giving up the unknown steps was all that the flow needed.
   } else if (step.state == status::UNDOING) {
     // The flow waits for an undo, which the operator gives up.
     require_abandon(step,
@@ -449,6 +491,7 @@ void step_runner::fail_for_operator(std::string reason, bool abandons) {
       step.is_final = true;
     }
   }
+  // A step that the operator has given up must not be revived by a late answer.
   if (abandons || was_blocked) is_interrupted_ = false;
 }
 
@@ -457,7 +500,8 @@ void step_runner::fail_for_operator(std::string reason, bool abandons) {
 void step_runner::advance() {
   auto* step = owner();
 
-  // `earlier` separates the step's earlier sends from those of the running code.
+  // `earlier` is the position of the step's last send before this transaction. If the step ends
+  // now, it cancels the sends up to there, while those of the running code still leave.
   std::uint32_t earlier = 0;
   if (step != nullptr)
     earlier = step->sent;
@@ -473,7 +517,8 @@ void step_runner::advance() {
   } else if (step != nullptr && !is_late_) {
     conclude(*step, earlier);
   } else if (step != nullptr && (step->sent > earlier || cause_ == cause::end_of_fan_out)) {
-    // Late code, or a fan-out, has added sends that the step's cancellation has missed.
+    // The step has already cancelled its sends, but late code or a fan-out has added new ones
+    // since. Cancel again.
     work_.cancel_requests_of(step->number,
                              step->state == status::RUNNING ? step->cancelled_through : step->sent);
   }
@@ -491,7 +536,8 @@ void step_runner::claim_work(started_step* step) {
   work_.claim([&](bool is_timer) -> std::optional<step_tag> {
     has_work = true;
 
-    // Late code must not prolong its step with a timer or a retry.
+    // Late code must not prolong its step, so its timers and its retries are dropped. Asking for
+    // them also shows that the step has not succeeded, so it must not be revived.
     if (is_late_ && (is_timer || verdict_ == verdict::retry)) {
       is_interrupted_ &= step == nullptr;
       return std::nullopt;
@@ -523,6 +569,7 @@ void step_runner::conclude(started_step& step, std::uint32_t earlier) {
     step.dead_timers = 0;
   }
 
+  // The step stays running while it waits for a request, an operator, an answer or a timer.
   if (step.is_waiting || step.dead_timers > 0) return;
   if (work_.awaits_answer(step.number, step.cancelled_through)) return;
   if (work_.has_timer(step.number)) return;
@@ -539,8 +586,9 @@ void step_runner::conclude(started_step& step, std::uint32_t earlier) {
 void step_runner::fail_step(std::uint32_t earlier) {
   auto& step = steps_.back();
 
-  // Without a message, no answer tells that the step has done nothing. It then counts as having
-  // acted, unless its function was still due, or has failed the step without changing any data.
+  // Decide whether the step needs its undo. If it has sent something, the answers will tell. A step
+  // without sends counts as having acted, with two exceptions: its function has not run yet, or
+  // that function has itself failed the step without changing any data.
   const bool has_run = due_ == function::NONE;
   due_ = function::NONE;
   step.may_have_acted |=
@@ -548,6 +596,7 @@ void step_runner::fail_step(std::uint32_t earlier) {
 
   // Late answers may still revive an interrupted step; see on_answer().
   is_interrupted_ = is_cancelled_ || cause_ == cause::timer;
+  // Remember whether the step needed more than its answers, for the case that it is revived.
   step.is_waiting |= owner_ != 0 || step.dead_timers > 0 || work_.has_timer(step.number);
   step.state = status::FAILED;
   cancel_work(step, earlier);
@@ -561,7 +610,9 @@ void step_runner::fail_step(std::uint32_t earlier) {
   has_changes_ = true;
 }
 
-/// The messages of the running code still leave, but a failed step holds no request open.
+/// Cancels the timers of `step`, and its sends up to the position `earlier`. The sends of the
+/// running code still leave. If the step has failed, however, the requests among them are cancelled
+/// as well, so that the undo does not wait for them.
 void step_runner::cancel_work(started_step& step, std::uint32_t earlier) {
   step.cancelled_through = earlier;
   work_.cancel_timers_of(step.number);
@@ -573,8 +624,10 @@ void step_runner::cancel_work(started_step& step, std::uint32_t earlier) {
 void step_runner::choose_step() {
   if (steps_.empty()) request_ = work_.served_request();
 
-  // A release may have changed the plan. A step that it has inserted before the flow's position is
-  // skipped, whereas a step that it has moved there is still upcoming, and runs.
+  // An upgrade may have changed the list of steps since the flow began. The flow will run each step
+  // that it has not started, and that either comes after its last step, or was upcoming before the
+  // upgrade. So a new step before the flow's position is skipped, whereas a step that has only been
+  // moved there still runs.
   const auto before = std::exchange(upcoming_, {});
   bool is_ahead = steps_.empty();
   for (const auto& each : entity_.steps) {
@@ -599,7 +652,7 @@ void step_runner::choose_undo() {
     if (step->state == status::UNDOING) return;
     if (!step->is_settled()) {
       // Only the missing answers can tell whether the step has acted.
-      const bool is_pending = work_.awaits_answer(step->number, 0);
+      const bool is_pending = work_.awaits_answer(step->number, /*after=*/0);
       if (is_pending && !is_before_final) return;
 
       const auto* planned = entity_.find_step(step->name);
@@ -620,7 +673,8 @@ void step_runner::choose_undo() {
         return;
       }
 
-      // No undo runs. That is a loss only if the step has acted, and has left something behind.
+      // The step gets no undo. It counts as NOT_UNDONE, which abandons the flow, if it may have
+      // acted and has left something that would need undoing. Otherwise it is simply UNDONE.
       const bool needs_undo =
           can_undo || step->has_undo || step->is_final || step->has_abandoned_child;
       step->state = has_acted && needs_undo ? status::NOT_UNDONE : status::UNDONE;
@@ -630,7 +684,7 @@ void step_runner::choose_undo() {
   make_due(function::FINISHED);
 }
 
-/// A failed step has not ended while it awaits answers, because they can still make it succeed.
+/// A FAILED step does not count as ended yet, because its late answers can still revive it.
 void step_runner::record_times(std::string_view key, const trace_context& starter) {
   if (has_just_started_) trace_ = starter;
   for (auto& step : steps_) {

@@ -1,3 +1,11 @@
+// The class operator_step executes one request. execute() selects the action. Most actions are
+// built on search(), which visits the records of one *section* (one kind of the framework's
+// records, such as timers) in the order of their names, until a limit is reached. The reply then
+// carries a *cursor* of the form `NUMBER NAME`, with which the operator's tool continues.
+//
+// An *owner* is the prefix that the names of an entity's records share: its type and its key. The
+// *index* is the replica's in-memory list of pending work. A *park rule* is an operator's order to
+// end certain work without running it, and a *broadcast* sends a message to all entities of a type.
 #include "runtime/entity/operations/inspection.hpp"
 
 #include "runtime/entity/dispatcher.hpp"
@@ -110,10 +118,11 @@ class operator_step {
   }
 
  private:
+  /// One result of a search.
   struct found_work {
-    std::string record;
-    std::string dead_letter;
-    std::string waits_for;
+    std::string record;       ///< A StoredMessage, without its large parts.
+    std::string dead_letter;  ///< The id, if the work is a dead letter.
+    std::string waits_for;    ///< Why the work cannot run, or empty.
   };
 
   /// Returns `f(work)` for the partition's index, which must be complete.
@@ -126,6 +135,7 @@ class operator_step {
     });
   }
 
+  /// Replies with the count and the age of the pending work of each type.
   void summarize() {
     std::map<work_type, work_total> totals;
     with_index([&](const partition_work& work) { work.tally.add_to(totals); });
@@ -157,6 +167,7 @@ class operator_step {
     }
   }
 
+  /// Replies with one page of the keys of an entity type that start with a prefix.
   void list_keys(OperatorRequest::Reader request) {
     const auto kind = kind_prefix(request.getListKeys().getEntity().cStr());
     const auto [slot, key] = split_cursor(request.getCursor());
@@ -184,9 +195,9 @@ class operator_step {
 
   // -- Searching
 
-  /// Returns the next names of `part` after `after`. `owners` is a prefix of the owner_name() of
-  /// the wanted records, and applies only to the ordered sections and to the summaries, of which
-  /// only unfinished flows are returned.
+  /// Returns the next names of `part` after `after`. `owners` restricts the result to the entities
+  /// whose owner_name() starts with it. It has no effect on dead letters and messages, whose names
+  /// do not contain an entity. Of the summaries, only those of unfinished flows are returned.
   std::vector<std::string> next_names(section part, const std::string& owners,
                                       const std::string& after) const {
     // Three sections are stored by hash, so only the index can list them in order.
@@ -243,9 +254,9 @@ class operator_step {
            results_ == count_max_ || dispatcher_.is_batch_full();
   }
 
-  /// Calls `visit(part, name, Record::Reader)`, which returns true for a result, for the records in
-  /// `part` after the name `after`, which advances. Returns false if a limit has stopped the
-  /// search.
+  /// Calls `visit(part, name, Record::Reader)` for each record in `part` after the name `after`.
+  /// `visit` returns true if the record is a result. Advances `after` to the last visited name.
+  /// Returns false if a limit has stopped the search.
   template <class Record = StoredMessage, class Visit>
   bool search(section part, const std::string& owners, std::string& after, const Visit& visit) {
     for (auto names = next_names(part, owners, after); !names.empty();
@@ -273,7 +284,7 @@ class operator_step {
     const bool needs_handler =
         part == section::timer || part == section::message || part == section::aside;
     const bool may_wait = needs_handler && work.getReceiver().getService().cStr() == owner_.name();
-    std::string reason = may_wait ? dispatcher_.reason_to_wait(0, work).value_or("") : "";
+    std::string reason = may_wait ? dispatcher_.reason_to_wait(/*work=*/0, work).value_or("") : "";
     if (part == section::aside)
       reason = "set aside: " + (reason.empty() ? "follows the entity's earlier messages" : reason);
 
@@ -345,8 +356,10 @@ class operator_step {
     auto [index, after] = split_cursor(request.getCursor());
     for (; index < work_sections.size(); ++index, after.clear()) {
       const auto part = work_sections[index].first;
+      // The notes of awaited answers are no work of their own, so no rule selects them.
       if (part == section::awaited && !filter.isStuck()) continue;
-      // An effect is stored under its sender, whereas a rule names the effect.
+      // The names in `sent` start with the effect's sender. A rule names the receiving effect, and
+      // so cannot narrow that search.
       const bool has_owner = filter.isStuck() || part != section::sent;
       const auto owners = has_owner ? (receiver + '\0').append(key) : "";
       const bool is_complete = search(part, owners, after, visit);
@@ -387,6 +400,8 @@ class operator_step {
 
   // -- One entity
 
+  /// Replies with all that this partition knows about `entity`. Its *home* is the partition that
+  /// stores it.
   void inspect(message::EntityAddress::Reader entity) {
     const auto key = text_of(entity.getKey());
     const auto owner = owner_name(entity.getName().cStr(), key);
@@ -474,7 +489,8 @@ class operator_step {
   node_environment environment_;
   dispatcher dispatcher_;
   outbox& records_;
-  std::size_t count_max_ = 0;
+  std::size_t count_max_ = 0;  ///< The limit for `results_`.
+  // The progress of search(), which has_reached_limit() checks.
   std::size_t examined_ = 0;
   std::size_t examined_bytes_ = 0;
   std::size_t results_ = 0;

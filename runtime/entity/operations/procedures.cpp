@@ -1,3 +1,10 @@
+// The class procedure_step runs one firing of a procedure. The functions after it create the
+// procedures' records. A record is a StoredMessage, which holds the message to send, if any. Its
+// field `job` holds the kind and the cursor.
+//
+// The word *step* has two uses here. procedure_step is one firing. The record's getStep() is the
+// step of a *flow* (a saga) on whose behalf the procedure works, or 0. The sends of such a step
+// have *positions*, and the entity keeps a *note* of each send whose answer it awaits.
 #include "runtime/entity/operations/procedures.hpp"
 
 #include "runtime/core/records/record_kinds.hpp"
@@ -27,6 +34,8 @@ constexpr double broadcast_pause_ms_max = 1e12;
 /// A restore into more partitions divides the rate of a broadcast again.
 constexpr double rate_rounding_error = 1e-9;
 constexpr std::string_view deadline_procedure_prefix = "effect/";
+/// The due time of a procedure that waits behind another one of its table.
+constexpr std::int64_t procedure_never_due_ms = INT64_MAX;
 
 std::string table_procedure_prefix(std::uint64_t table) {
   return "table/" + sortable_hex(table) + '/';
@@ -54,9 +63,9 @@ void put_procedure(outbox& records, std::string_view name, Job::Kind kind, std::
 void queue_table_procedure(outbox& records, std::uint64_t table, Job::Kind kind,
                            const outbox::message_filler& fill = {}) {
   const auto prefix = table_procedure_prefix(table);
-  const bool is_first = records.names(section::procedure, prefix, "", 1).empty();
+  const bool is_first = records.names(section::procedure, prefix, "", /*count_max=*/1).empty();
   put_procedure(records, prefix + sortable_hex(records.next_serial()), kind,
-                is_first ? records.records().now_ms() : INT64_MAX, [&](auto procedure) {
+                is_first ? records.records().now_ms() : procedure_never_due_ms, [&](auto procedure) {
                   procedure.getJob().setTable(table);
                   if (fill) fill(procedure);
                 });
@@ -76,12 +85,13 @@ class procedure_step {
     procedure_ = copy_.getRoot<StoredMessage>().getJob();
   }
 
-  /// Returns false if the procedure's next message must wait. Storing a later due time instead
-  /// would write the procedure's whole message to the log again and again during an outage of the
-  /// receiver.
+  /// Returns false if the procedure's next message must wait. The procedure then changes nothing,
+  /// and the relay tries again. Storing a later due time instead would write the procedure's whole
+  /// message to the log at each try, for as long as the receiver is down.
   bool can_send() {
-    // If the cancellation came first, a child would start an undo, which the abandonment would give
-    // up.
+    // An operator may both cancel and abandon the child flows of a step. The abandonments must
+    // leave first. A child that got the cancellation first would start an undo, and the abandonment
+    // would then give that very undo up.
     if (procedure_.getKind() == Job::Kind::CANCEL_SENDS)
       return !records_.get(section::procedure,
                            step_procedure_name(stored_.getStep(), Job::Kind::ABANDON_SENDS));
@@ -138,14 +148,15 @@ class procedure_step {
     return row.substr(sortable_hex(0).size());
   }
 
-  /// The cursor keeps RocksDB from reading the tombstones of the earlier steps again.
+  /// Erases the next rows of a cleared table. Starting at a cursor, instead of at the first row,
+  /// saves RocksDB from stepping over the tombstones of the erased rows each time.
   void sweep_table() {
     handlers_.outcomes().note_reclaiming();
     const auto rows = next_rows();
     for (const auto& row : rows) records_.erase(section::row, row);
     if (rows.size() < procedure_step_items_max) return finish_table_procedure();
     procedure_.setAfter(data_of(rows.back()));
-    continue_after(0);
+    continue_after(/*delay_ms=*/0);
   }
 
   receiver_name receiver() const {
@@ -210,7 +221,7 @@ class procedure_step {
   }
 
   void fan_out() {
-    if (is_cancelled_by_step()) return end_fan_out(false);
+    if (is_cancelled_by_step()) return end_fan_out(/*is_complete=*/false);
 
     // Send in the order of the rows, until the log entry is full or a receiver is congested.
     const auto rows = next_rows();
@@ -223,7 +234,8 @@ class procedure_step {
     }
 
     // Fewer rows than were asked for mean that the table has no more.
-    if (row == rows.end() && rows.size() < procedure_step_items_max) return end_fan_out(true);
+    if (row == rows.end() && rows.size() < procedure_step_items_max)
+      return end_fan_out(/*is_complete=*/true);
     if (row != rows.begin()) procedure_.setAfter(data_of(*std::prev(row)));
     continue_after(0);
   }
@@ -238,7 +250,9 @@ class procedure_step {
 
     // Send at least one message, and no more than fit into a log entry.
     const auto partition = records_.records().partition().index;
-    const auto fitting = environment_.limits().message_bytes / (stored_.getBody().size() + 256) + 1;
+    constexpr std::size_t envelope_bytes = 256;  // An estimate for a message without its body.
+    const auto fitting =
+        environment_.limits().message_bytes / (stored_.getBody().size() + envelope_bytes) + 1;
     const auto count = std::clamp(procedure_.getRatePerSecond() / 10, 1.0,
                                   static_cast<double>(std::min(fitting, procedure_step_items_max)));
     const auto kind = kind_prefix(receiver().name);
@@ -257,12 +271,14 @@ class procedure_step {
         static_cast<std::int64_t>(std::ceil(std::min(pause_ms, broadcast_pause_ms_max))));
   }
 
+  /// Abandons an effect whose deadline has come.
   void end_effect() {
     records_.erase(section::procedure, name_);
     handlers_.effects().abandon(name_.substr(deadline_procedure_prefix.size()),
                                 "the effect has not succeeded within its time limit");
   }
 
+  /// Applies the operator's park rules to the next pending effects.
   void park_effects() {
     handlers_.outcomes().note_reclaiming();
     const auto effects = records_.names(section::sent, "", cursor(), procedure_step_items_max);
@@ -280,7 +296,8 @@ class procedure_step {
     continue_after(0);
   }
 
-  /// Calls `visit` with the next `count_max` names of `part` that start with `prefix`.
+  /// Calls `visit` with the next `count_max` names of `part` that start with `prefix`. Then stores
+  /// the cursor, or erases the procedure if no name is left.
   void walk(section part, const std::string& prefix, std::size_t count_max,
             kj::FunctionParam<void(const std::string&)> visit) {
     const auto names = records_.names(part, prefix, cursor(), count_max);
@@ -296,6 +313,7 @@ class procedure_step {
     continue_after(0);
   }
 
+  /// Sends a cancellation or an abandonment after each request that a flow's step still awaits.
   void cancel_sends() {
     const auto owner = owner_at(stored_.getSender());
     const auto end = note_prefix(owner, stored_.getStep(), stored_.getPosition() + 1ull);
@@ -309,7 +327,8 @@ class procedure_step {
          });
   }
 
-  /// Takes few effects at a time, because each may be as large as a batch.
+  /// Cancels the effects of a flow's step. Takes few at a time, because each may be as large as a
+  /// batch.
   void cancel_effects() {
     walk(section::sent, owner_at(stored_.getSender()), procedure_step_items_max / 32,
          [&](const std::string& sent) {
@@ -321,8 +340,9 @@ class procedure_step {
          });
   }
 
-  /// Returns true if `request` was opened before this procedure was started. A request from the
-  /// future comes from the backup of a cluster whose clock was ahead.
+  /// Returns true if `request` was opened before this procedure was started, so that newer requests
+  /// are spared. A request with a time in the future is old too: it comes from the backup of a
+  /// cluster whose clock was ahead.
   bool precedes_procedure(StoredMessage::Reader request) const {
     return request.getCreatedMillis() <= stored_.getCreatedMillis() ||
            request.getCreatedMillis() > records_.records().now_ms();
@@ -345,9 +365,9 @@ class procedure_step {
   outbox& records_;
   const dispatch_environment& environment_;
   std::string_view name_;
-  StoredMessage::Reader stored_;
-  small_message_builder copy_;
-  Job::Builder procedure_{nullptr};
+  StoredMessage::Reader stored_;     ///< The record as it was before this firing.
+  small_message_builder copy_;       ///< The record that continue_after() stores.
+  Job::Builder procedure_{nullptr};  ///< The cursor and the counts within `copy_`.
 };
 
 }  // namespace
@@ -405,7 +425,8 @@ void send_for_operator(outbox& records, message::OperatorRequest::Send::Reader o
   const auto partition = records.records().partition();
   if (order.isKey()) records.send(service, partition.index, write_message);
 
-  // The partitions take turns, or 1,000 of them would send 1,000 messages at once at any rate.
+  // Each partition sends its first message at once, so 1,000 partitions would send a burst of 1,000
+  // messages, however low the rate. Their starts are therefore spread over one interval.
   const auto turn_ms =
       std::min(1000.0 * partition.index / partition.count / rate, broadcast_pause_ms_max);
   const auto delay_ms =
@@ -453,8 +474,8 @@ void set_aside(outbox& records, StoredMessage::Reader pending) {
   records.put(section::aside, owner + sortable_hex(records.next_serial()),
               edited_copy(pending, [](auto) {}));
   records.save_serial();
-  // All further messages to the entity wait for this procedure. It is due by any clock, also by the
-  // earlier clock of a cluster into which a backup is restored.
+  // All further messages to the entity wait for this procedure, so it must always be due. The time
+  // 0 ensures that even in a cluster with an earlier clock, into which a backup is restored.
   if (!records.get(section::procedure, resume_procedure_name(owner)))
     put_procedure(records, resume_procedure_name(owner), Job::Kind::RESUME_ENTITY, /*due_ms=*/0);
 }

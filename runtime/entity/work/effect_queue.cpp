@@ -33,9 +33,9 @@ void effect_queue::change(std::string_view name, Edit edit) {
   unlink(found->first, effect);
   edit(effect);
 
-  // Every change checks whether a backoff is over, because the relay and the record can report in
-  // either order. An operator's `pending retry` may be committed before the relay has learned that
-  // the failure is, and the relay must not start a delay of a day afterwards.
+  // A backoff ends early if the record shows a later failure, or an operator's `pending retry`.
+  // That is checked at every change, because the two can come in either order: `pending retry` may
+  // be committed before the relay calls back_off(). The relay must not start a delay of a day then.
   const bool has_later_failure = effect.failed_attempts > effect.backoff_number;
   const bool is_cut_short =
       effect.failed_attempts == effect.backoff_number && effect.is_brought_forward;

@@ -1,3 +1,15 @@
+// The outbox keeps its records in *sections*. These are the ones that this file relies on:
+//
+// - `message`: each message of a channel, under the channel's name and its number.
+// - `tail` and `head`: the last message of a channel that was appended, and that was erased.
+// - `effect`: each pending call to an outside system.
+// - `sent`: an index from an entity to its pending effects, which also counts their attempts.
+// - `serial`: the counters for unique numbers.
+// - `dead`: the dead letters, which are messages that have failed and wait for an operator.
+//
+// The small records all reuse the type ChannelPosition. A *writer* is the replica that appends to a
+// channel. With several writers, each has channels of its own. The *marks* of a message are the
+// fields that its answer brings back to the sender (copy_marks()).
 #include "runtime/entity/work/outbox.hpp"
 
 #include "runtime/core/calls/request_budget.hpp"
@@ -117,7 +129,8 @@ std::uint64_t outbox::next_serial() {
     unsaved_serial_ = std::max(stored_position(get(section::serial, ""))->getNumber(),
                                static_cast<std::uint64_t>(records_.now_ms()) << counter_bits);
 
-  // Handlers on several threads see the same stored serial, and so share one counter.
+  // Handlers that run in parallel all read the same stored serial, and would draw the same numbers.
+  // They therefore draw from one shared counter.
   if (auto* const shared = environment_.speculation())
     unsaved_serial_ = shared->draw_serial(unsaved_serial_);
   else
@@ -126,12 +139,14 @@ std::uint64_t outbox::next_serial() {
 }
 
 void outbox::write_through(outbox& other, kj::FunctionParam<void()> write) {
-  // Lend the request's token and serial to `other`, and take the results back afterwards.
+  // `other` belongs to a handler that has run ahead on another thread, and now commits. It must
+  // continue this request's log token and serial, so hand both over.
   other.log_token_ = log_token_;
   other.unsaved_serial_ = std::max(other.unsaved_serial_, unsaved_serial_);
   unsaved_serial_ = 0;
 
-  // A higher number may have been stored since `other` has drawn its last one.
+  // Other handlers may have stored a higher serial since `other` drew its last one. Drawing again
+  // keeps its save_serial() from lowering the stored number.
   if (other.unsaved_serial_ != 0) other.next_serial();
   write();
   log_token_ = other.log_token_;
@@ -246,7 +261,8 @@ std::string outbox::add_dead_letter(work_id work, message::StoredMessage::Reader
   letter.setFailedMillis(records_.now_ms());
   letter.setHasCrashed(has_crashed);
 
-  // A client can choose entity keys whose work ids are equal. Keep the letters of both.
+  // The id is a hash, and a client can choose entity keys whose hashes collide. If another message
+  // has the id, derive a second one, so that neither letter is lost.
   auto id = fmt::format("{}-{:016x}", partition_, work);
   const auto key = text_of(failed.getReceiver().getKey());
   const auto body = text_of(failed.getBody());
@@ -280,8 +296,9 @@ void outbox::copy_trace(message::StoredMessage::Reader from,
   if (from.hasTrace() && environment_.tracer() != nullptr) to.setTrace(from.getTrace());
 }
 
-// With several writers, two relays can erase concurrently, and the lower head can win. The messages
-// after the head are then missing, and both loops below skip them.
+// With several writers, two relays can erase the messages of a channel concurrently, and the write
+// of the lower head can win. Some messages after the head are then already erased, so both
+// functions below skip missing messages.
 
 std::vector<record_bytes> outbox::oldest_messages(std::string_view channel,
                                                   std::size_t count_max) const {

@@ -464,7 +464,6 @@ class partition_assessor {
     const bool is_recovering =
         row_ && (row_->step == move_step::frozen || (row_->surviving_disk != 0 && !health_.leader));
     if (has_total_order() && is_recovering) return {finding_code::recovery_unfinished};
-    return {finding_code::recovery_unfinished};
     if (find_cause(condition_cause::ONLY_COPY_LOST))
       return {finding_code::only_copy_lost, lost, detail};
     if (find_cause(condition_cause::QUORUM_LOST) && !lost.empty())

@@ -1,3 +1,18 @@
+// A child is `waiting` (not running), `running`, or `stopping` (asked to stop, or killed). When its
+// actor ends, on_child_ended() tells three cases apart:
+//
+// | the child | next step |
+// |---|---|
+// | was being stopped with others, for a group restart or a shutdown | stop_next() |
+// | was asked to restart, or has asked for it | start(), or restart_one() |
+// | has failed | on_child_failed() |
+//
+// A failure leads to a restart after a backoff, of the child alone (restart_one()) or with all
+// later children (restart_group()). After too many failures, the supervisor *escalates*: it stops
+// all children, and fails itself.
+//
+// Timers cannot be cancelled. Each one remembers a *generation*, a counter that changes when its
+// plan becomes obsolete, and does nothing if the counter has moved on.
 #include "runtime/supervision/supervisor.hpp"
 
 #include "runtime/supervision/restart_report.hpp"
@@ -96,7 +111,7 @@ bool supervisor::start(std::size_t index) {
     reason = make_error(caf::sec::runtime_error, "the child's factory threw an unknown exception");
   }
 
-  // The observer follows the application's actors, which are the isolated ones.
+  // Tell the node's observer about the application's actors, which are the isolated children.
   if (entry.spec.restart == restart::isolated) {
     if (reason)
       node().ports.observer->on_exception("the actor " + entry.spec.name,
@@ -165,7 +180,8 @@ void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
   ++entry.generation;
   const auto delay = std::exchange(entry.replacement_delay, std::nullopt);
-  // A long run ends the streak of failures, even if the run does not end with a failure.
+  // A child that has run for a whole window starts with a new streak of failures, even if it has
+  // ended cleanly. After replace_child(), which sets `delay`, the streak is up to date already.
   if (!delay && now() - entry.started_at >= policy_.window) entry.streak = {};
 
   // The supervisor was stopping this child together with others. Go on with the next one.
@@ -208,7 +224,9 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   const supervision::planned_restart next{name_, entry.spec.name,
                                           exit_reason_text(system(), reason), attempt, delay};
   supervision::log_restart(node(), next);
-  // The framework's actors loop when their start fails, so their notice need not last a window.
+  // Report a child that keeps failing. The notice expires once the child has run for a policy's
+  // window. A child that may escalate is part of the framework, and loops only if its start fails,
+  // so a short run already shows that it has recovered.
   const restart_policy until_started{.window = node().timing.heartbeat_timeout};
   if (supervision::is_crash_loop(attempt))
     supervision::report_crash_loop(node(), next, may_escalate ? until_started : policy_);

@@ -1,3 +1,15 @@
+// The tracker is in one of three states:
+//
+// | state | meaning | left by |
+// |---|---|---|
+// | idle | no subscription and no timer | activate(), on a client's request |
+// | searching | it asks all replicas who leads | on_notice(), when a node names itself |
+// | confirmed | the leader has answered | set_leader(), when the leader is lost |
+//
+// tick() renews the subscription, and returns to idle after a time without requests.
+//
+// The argument of `on_change_` is `graceful`. It is false if the previous leader may have crashed.
+// Clients then suspect their pending requests of having caused the crash, and limit their resends.
 #include "actors/replication/replica/leader_tracker.hpp"
 
 #include <algorithm>
@@ -41,8 +53,11 @@ void leader_tracker::forward(const frame& request, const sender& client) {
     redirect_batch(self_, request, client, {.epoch = epoch_});
 }
 
-/// A follower that is recovering lets reads wait. Once a client repeats a read, which its sequence
-/// number reveals, all reads therefore go to the leader for a while.
+/// Sends a batch of local reads to a follower that is nearer than the leader. Returns false if the
+/// batch must go to the leader instead.
+///
+/// A follower that is recovering lets reads wait until the client repeats them. A repetition shows
+/// in a sequence number that was seen before, and makes all reads go to the leader for a while.
 bool leader_tracker::send_to_nearer_follower(const frame& request, const sender& client) {
   const auto nearest = nearest_replica();
   opened_frame opened{request};
@@ -103,7 +118,9 @@ void leader_tracker::activate() {
   last_used_at_ = self_.now();
   if (was_active) return;
 
-  // Clients that wait for a leader send nothing, so an outage outlasts short idle periods.
+  // `led_at_` is the start of the current outage. Keep it if the tracker was idle only briefly and
+  // knows no leader: clients that wait for a leader send nothing, so the outage has probably gone
+  // on.
   if (!leader_.is_none() || self_.now() - asked_at_ >= tracker_idle_after) led_at_ = self_.now();
   ask_all();
 }
@@ -157,7 +174,7 @@ void leader_tracker::tick() {
   // Without requests, let the subscription end.
   if (now - *last_used_at_ >= tracker_idle_after) {
     reset(leader_, epoch_);
-    return on_change_(true);
+    return on_change_(/*graceful=*/true);
   }
 
   // Forget a leader that has not answered in time.
@@ -205,7 +222,8 @@ void leader_tracker::on_notice(message::LeaderChanged::Reader notice, const send
   ask(named);
 }
 
-/// `may_have_crashed` refers to the previous leader.
+/// Records `leader`, which may be none, and tells the owner. `may_have_crashed` refers to the
+/// previous leader.
 void leader_tracker::set_leader(node_id leader, understudy::epoch epoch, bool may_have_crashed) {
   const auto previous_epoch = std::exchange(epoch_, epoch);
   if (leader == leader_) {
@@ -214,9 +232,9 @@ void leader_tracker::set_leader(node_id leader, understudy::epoch epoch, bool ma
     // The leader has been re-elected, and may have dropped requests in between. Reporting its loss
     // and its return makes the clients resend them.
     leader_ = {};
-    on_change_(true);
+    on_change_(/*graceful=*/true);
     leader_ = leader;
-    on_change_(true);
+    on_change_(/*graceful=*/true);
     return;
   }
 
@@ -231,7 +249,7 @@ void leader_tracker::set_leader(node_id leader, understudy::epoch epoch, bool ma
   else
     reason_.clear();
   is_confirmed_ = !leader.is_none();
-  on_change_(!crashed);
+  on_change_(/*graceful=*/!crashed);
 }
 
 std::string leader_tracker::obstacle() const {

@@ -33,8 +33,11 @@ bool log_backlog::is_refusing() {
   return refused_bytes_ > 0;
 }
 
-/// A short backlog that waits for long is no overload, but a slow disk. Large writes stop at half
-/// of the room for new writes, so that they do not crowd out the small ones.
+/// A write is refused if the backlog is long and its oldest record has waited too long. A short
+/// backlog that waits shows a slow disk and no overload, so refusing writes would not help.
+///
+/// Otherwise, new writes may use half of the limit. Large ones may use only a quarter, so that they
+/// do not crowd out the small ones.
 bool log_backlog::admits_write(std::size_t bytes) const {
   constexpr std::size_t short_bytes_max = 1u << 20;  // One full batch of entries.
   const bool is_long = memory_.account().held(memory_use::log_writes) > short_bytes_max;

@@ -23,6 +23,8 @@ replica_limits limits_of(const cluster_config& config, const service_config& set
 
 replica_limits partition_limits(replica_limits limits, std::uint32_t partitions) {
   if (partitions <= 1) return limits;
+  // Returns one partition's part of `total`. It is at least `minimum`, unless `total` itself is
+  // less.
   const auto share = [partitions](auto total, std::uint64_t minimum) {
     return static_cast<decltype(total)>(
         std::max<std::uint64_t>(total / partitions, std::min<std::uint64_t>(total, minimum)));

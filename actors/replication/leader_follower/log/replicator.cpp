@@ -424,7 +424,6 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   if (from.epoch < self->epoch()) return reply_effect::none;
   if (!record_disk(self, *follower, reply)) return reply_effect::none;
 
-  // Even a rejection proves that the follower is alive and accepts this leader.
   // Even a rejection proves that the follower is alive and accepts this leader. The second argument
   // is the round in which the follower has agreed to quiesce, or 0 if it has not.
   follower->contact.on_reply(self->now(), reply.getQuiescent() ? reply.getRound() : 0);

@@ -1,3 +1,12 @@
+// A request sees three layers, newest first: its own changes (request_view), the uncommitted
+// entries (uncommitted_state), and the committed records.
+//
+// `entries_` owns the contents of the uncommitted entries. The *index* (`writes_`, `replies_` and
+// `sessions_`) points into them, so that a lookup needs no search through the entries.
+// add_to_index() fills it, and on_applied() removes an entry once the committed records have it.
+//
+// A scan goes through the *slots*, which are ranges of key hashes. It returns the slot at which to
+// continue, or 0 at the end.
 #include "actors/replication/leader_follower/requests/uncommitted_state.hpp"
 
 #include "runtime/storage/state/records_digest.hpp"
@@ -45,7 +54,8 @@ std::uint64_t uncommitted_state::size() const {
 }
 
 bool uncommitted_state::empty() const {
-  // Each write erases at most one record, which usually saves the expensive count.
+  // Each uncommitted write erases at most one record. If there are more committed records than
+  // writes, some must remain, and the expensive count is not needed.
   if (cleared_index_.is_none() && store_.state->size() > write_count()) return false;
   return size() == 0;
 }
@@ -63,8 +73,8 @@ const uncommitted_state::pending_write* uncommitted_state::find_write(std::strin
   return it == shard_writes.end() ? nullptr : &it->second;
 }
 
-/// The scan of the committed state determines the slot range of each step. If an uncommitted clear
-/// hides the committed state, each step covers one shard.
+/// Visits one range of slots. The scan of the committed records decides where that range ends. If
+/// an uncommitted clear hides those records, the range ends with the shard that contains `from`.
 std::uint32_t uncommitted_state::scan(std::uint32_t from, scan_budget& budget,
                                       const record_callback& visit) const {
   constexpr auto shard_slots = state::slot_count / shard_count;

@@ -1,3 +1,12 @@
+// run() visits each snapshot file, in the order of preference:
+// 1. visit_file() skips partial files, and those beyond the two that are kept.
+// 2. load() verifies the file, and checks that it fits the log.
+// 3. adopt() takes the first usable snapshot as the replica's state, and lists the next as a spare.
+// Finally, check_unused_states() makes sure that clean_up() will delete no last copy of an entry.
+//
+// A *state* is a set of records. With a disk-based engine, it is a database in a numbered
+// directory. A snapshot is *installed* if it was received from a leader. Its *consistent index* is
+// the last entry that was applied while the snapshot was being written.
 #include "actors/replication/leader_follower/snapshots/snapshot_loader.hpp"
 
 #include "runtime/core/coverage.hpp"
@@ -80,9 +89,11 @@ result<std::optional<loaded_snapshot>> snapshot_loader::run() {
   return std::move(newest_);
 }
 
-/// Fails if the files that clean_up() would delete have entries that the replica lacks. A database
-/// holds only entries that the log had synced, so the log has then lost its end. The exception is
-/// the database of an interrupted installation, whose entries the leader has.
+/// Fails if the files that clean_up() would delete have entries that the replica lacks.
+///
+/// A database holds only entries that the log had synced. If one is ahead of the log, the log has
+/// therefore lost its end. The exception is the database of an interrupted installation, whose
+/// entries came from the leader.
 status snapshot_loader::check_unused_states() const {
   const auto last = std::max(log_.last_index(), newest_ ? newest_->info.id.index : log_index{});
   if (skipped_index_ > last) return *unusable_reason_;
@@ -174,8 +185,9 @@ result<bool> snapshot_loader::load(const snapshot_name& name) {
                                        log_.epoch_at(info->id.index));
   if (found.use == rules::snapshot_use::none) return false;
 
-  // A log that has lost its end is distrusted anyway, so the replica may keep a snapshot that is
-  // ahead of the log, unless the snapshot needs later entries to become consistent.
+  // The snapshot is ahead of the log, which normally means corruption. But if the log is known to
+  // have lost its end, the replica will recover anyway, and may as well start from the snapshot.
+  // That works only if the snapshot is consistent without later entries.
   if (found.use == rules::snapshot_use::conflicts_with_log && info->id.index > log_.last_index()) {
     if (newest_ && newest_->use == rules::snapshot_use::resets_log) return false;
     const auto lost = describe_lost_end(*ports_.disk, parent_of(files_.directory) + "/log");
@@ -223,8 +235,8 @@ result<bool> snapshot_loader::adopt(loaded_snapshot&& found) {
 /// reaches this function only if empty, creates an empty state.
 result<std::unique_ptr<understudy::state>> snapshot_loader::state_of(const snapshot_info& info) {
   if (info.contains_records()) return engine_.create(records_, ports_.random->next() | 1);
-  // RocksDB takes a truncated MANIFEST for an older version of the database, and opening that
-  // version would delete the newer table files.
+  // Check the database before opening it. RocksDB takes a truncated MANIFEST for an older version
+  // of the database, and opening that version would delete the newer table files.
   if (info.store.engine == engine_.name())
     if (auto consistent = check_consistency(info); !consistent) return consistent.error();
   return engine_.open(records_, info.store);

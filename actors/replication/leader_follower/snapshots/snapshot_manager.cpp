@@ -1,3 +1,16 @@
+// A snapshot goes through these phases. Disk writes run on the executor, and all other steps in the
+// role's actor.
+// 1. `idle`: advance() decides whether a snapshot is due, and prepare() begins it.
+// 2. `flushing_state`, only with a disk-based engine: await_state_flush() waits for the engine's
+//    files.
+// 3. `scanning`: write_chunk() and on_chunk_written() alternate until the file is complete.
+// 4. `awaiting_log_sync`: advance() waits until the entries that were applied meanwhile are synced.
+// 5. `renaming`: finalize() gives the file its name, and on_finalized() calls compact().
+// After an error, abort() returns to `idle`.
+//
+// stored() is non-null with a disk-based engine. Its *regular* snapshots only refer to the engine's
+// files, so a follower needs a *sendable* one, which contains the records (start_full()). The disk
+// is *tight* if it is full, or is down to its reserve.
 #include "actors/replication/leader_follower/snapshots/snapshot_manager.hpp"
 
 #include "actors/replication/leader_follower/snapshots/snapshot_blocks.hpp"
@@ -184,7 +197,8 @@ bool snapshot_manager::is_disk_tight() const {
   return store_->log->is_full() || (space_ && space_->is_exhausted());
 }
 
-/// Returns false if the snapshot must wait for disk space.
+/// Reserves disk space for a snapshot, unless it is small. Returns false if the snapshot must wait
+/// for space.
 bool snapshot_manager::reserve_space(bool has_records) {
   const auto bytes = has_records ? data_bytes() : store_->sessions.saved_key_bytes();
   if (!has_records && bytes <= limits_.snapshot_chunk_bytes) return true;
@@ -219,12 +233,12 @@ bool snapshot_manager::is_due(bool has_turn) const {
   if (last != nullptr)
     bytes_min = stored() == nullptr ? last->bytes : store_->sessions.saved_key_bytes();
   const auto bytes = std::max(limits_.snapshot_bytes, bytes_min);
+  // A replica that does not have the turn waits for half as much again.
   return store_->bytes_since_snapshot >= bytes + (has_turn ? 0 : bytes / 2);
 }
 
-/// Returns true if the disk is tight, and a snapshot would free more space than it occupies. The
-/// snapshot of a disk-based engine holds no records, but flushes the deletes, whose space the
-/// engine then frees. Returns false during a snapshot transfer, which blocks compaction.
+/// Returns true if the disk is tight, and a snapshot would free more space than it occupies.
+/// Returns false during a snapshot transfer, which blocks compaction.
 bool snapshot_manager::would_free_space() const {
   if (!is_disk_tight() || !pinned_.empty()) return false;
 
@@ -232,8 +246,14 @@ bool snapshot_manager::would_free_space() const {
   const auto data = data_bytes();
   const auto with_margin = data + data / 32;
   const auto sealed = store_->log->sealed_bytes();
+
+  // The snapshot of a disk-based engine holds no records. It frees the finished segments of the
+  // log, and it flushes the deletes, whose space the engine then frees.
   if (stored() != nullptr)
     return !store_->log->is_full() && (sealed > 0 || with_margin < newest_data_bytes_);
+
+  // A snapshot with records must be clearly smaller than the segments and the snapshot that it
+  // replaces.
   return with_margin + limits_.log.segment_bytes / 4 < sealed + newest_data_bytes_;
 }
 
@@ -254,9 +274,9 @@ void snapshot_manager::advance() {
   const bool needs_sendable = stored() != nullptr && is_requested() && newest_sendable() == nullptr;
   const bool can_start =
       store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
-  if (needs_sendable && can_start && reserve_space(true))
+  if (needs_sendable && can_start && reserve_space(/*has_records=*/true))
     start_full();
-  else if (is_due(has_turn_) && reserve_space(stored() == nullptr))
+  else if (is_due(has_turn_) && reserve_space(/*has_records=*/stored() == nullptr))
     start_periodic();
 }
 
@@ -344,6 +364,8 @@ void snapshot_manager::fill_chunk() {
         if (bytes.size() >= limits_.snapshot_chunk_bytes) budget.exhaust();
       });
   end_block(current_.id, snapshot_block_kind::records, bytes, block, writer_->offset);
+
+  // The scan is complete if it is back at slot 0, unless it has stopped inside that first slot.
   if (next_slot_ != 0 || bookmark_.is_inside(0)) return;
 
   // The scan may have seen any entry up to now, so a reader must replay the log that far.
@@ -466,7 +488,8 @@ void snapshot_manager::hold_log(log_index index, std::uint64_t bytes_max) {
   held_bytes_max_ = bytes_max;
   const auto before = std::exchange(held_after_, index);
 
-  // Compact at once if the hold has been the limit, and has now moved on.
+  // Compact at once if the previous hold has kept entries that the newest snapshot covers, and the
+  // hold has now advanced.
   const bool was_limit = newest() != nullptr && before < newest()->id.index;
   if (was_limit && index > before) compact();
 }
@@ -499,7 +522,8 @@ void snapshot_manager::compact() {
   if (!pinned_.empty()) up_to = std::min(up_to, pinned_.begin()->index);
   up_to = std::min(up_to, store_->log->synced_index());
 
-  // Entries that a lagging follower needs get a larger allowance. A tight disk keeps nothing extra.
+  // The entries after `held_after_` are needed by a lagging follower. Compact up to there with the
+  // usual retention, and beyond it with the larger allowance. A tight disk keeps nothing extra.
   auto retention = is_disk_tight() ? log_retention{0, {}} : limits_.retention;
   if (held_after_ < up_to && held_bytes_max_ > retention.bytes && !is_disk_tight()) {
     store_->log->compact(held_after_, retention);

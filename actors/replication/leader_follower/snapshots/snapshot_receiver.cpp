@@ -1,3 +1,12 @@
+// A snapshot is received in these steps:
+// 1. handle_chunk() passes each chunk to the download, if the follower needs the snapshot.
+// 2. on_download_complete() copies the uncommitted entries, which the snapshot will replace, to the
+//    loss journal (truncation_journal.hpp).
+// 3. load() verifies the file and builds the new records, off the event loop.
+// 4. install() switches to the new records. If the memory cannot hold both sets, reopen_from() ends
+//    the role instead, and the replica restarts from the file.
+//
+// The logs have *diverged* if the leader lacks an entry that this replica has committed.
 #include "actors/replication/leader_follower/snapshots/snapshot_receiver.hpp"
 
 #include "actors/replication/leader_follower/follower.hpp"
@@ -176,10 +185,11 @@ snapshot_download& download_of(follower_actor* self) {
     self->node().ports.log->write(severity::warning, "snapshot_not_received",
                                   {{"error", error.text}});
   };
-  reception.emplace(snapshot_reception{{*self,
-                                        self->store().snapshots->files(),
-                                        {[self] { return self->replica_envelope(true); },
-                                         [self] { on_download_complete(self); }, on_failure}}});
+  reception.emplace(
+      snapshot_reception{{*self,
+                          self->store().snapshots->files(),
+                          {[self] { return self->replica_envelope(/*overtakes=*/true); },
+                           [self] { on_download_complete(self); }, on_failure}}});
   return reception->download;
 }
 

@@ -1,3 +1,14 @@
+// A transfer to one follower takes these steps:
+// 1. maybe_start() checks that a snapshot is ready and that the limits allow another transfer.
+// 2. start() *pins* the snapshot, so that neither it nor the later entries are deleted, and creates
+//    the upload.
+// 3. handle_reply() passes the follower's replies to the upload. After the installation, normal
+//    replication resumes.
+// 4. tick() calls finish(), which unpins the snapshot, once the follower has caught up or is
+//    unreachable.
+//
+// A follower with `copy` set is being added by a *move*, and its snapshot counts against the node's
+// budget for moves.
 #include "actors/replication/leader_follower/snapshots/snapshot_sender.hpp"
 
 #include "actors/replication/leader_follower/leader.hpp"
@@ -111,8 +122,10 @@ void start(leader_actor* self, const tracked_follower& peer) {
       {follower, std::make_shared<snapshot_upload>(*self, options, std::move(source)), is_witness});
 }
 
-/// Verifies a snapshot that a follower has rejected. The follower's own disk may be at fault, and
-/// the leader could not restart without its snapshot. Only the newest snapshot is ever sent again.
+/// Verifies a snapshot that a follower has rejected as corrupted, and discards it only if the
+/// leader's copy is corrupted too. The follower's own disk may be at fault, and the leader could
+/// not restart without its snapshot. An older snapshot is not checked, because it is never sent
+/// again.
 void discard_if_corrupted(leader_actor* self, const snapshot_id& id) {
   auto& manager = *self->store().snapshots;
   const auto* info = manager.request_sendable();
@@ -151,12 +164,13 @@ void handle_reply(leader_actor* self, message::SnapshotReply::Reader reply, cons
   }
 }
 
-/// Spares the followers that lag under load a snapshot, which would add to the load.
+/// Keeps the entries that lagging followers still need. They would otherwise need a snapshot, which
+/// adds to the load that has made them lag.
 ///
 /// The partitions divide the retained log equally, but one of them may get all writes. With 64
 /// partitions, a follower of that partition would need a snapshot as soon as it lags by 1 MiB. For
-/// a follower that responds, a partition may therefore keep as much as the whole service. All
-/// partitions together keep at most the writes of one stall timeout.
+/// a follower that responds, a partition may therefore keep as much as the whole service. A
+/// follower that lags by more than the stall timeout is given up, which bounds the total.
 void hold_log_for_followers(leader_actor* self, duration timeout) {
   auto slowest = self->log().last_index();
   for (const auto& each : self->state.followers) {

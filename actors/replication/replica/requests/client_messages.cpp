@@ -76,7 +76,8 @@ void redirect_batch(node_actor& self, message::SubmitBatch::Reader submitted, co
           replies[i].setOutcome(message::Outcome::REDIRECTED);
           replies[i].setReason(message::Reason::NO_LEADER);
           replies[i].setLeader(info.leader.value);
-          // A retry that is pinned to an epoch may have been executed by an earlier attempt.
+          // The redirect is final, which means that the request has not run anywhere. That is not
+          // known for a retry that names an epoch, which an earlier attempt may have executed.
           replies[i].setIsFinal(client.epoch.is_none());
         }
       },

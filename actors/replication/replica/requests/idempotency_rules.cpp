@@ -87,7 +87,8 @@ std::uint64_t request_fingerprint(message::Request::Reader request) {
 bool is_retry_across_responder_change(message::Request::Reader request, std::uint64_t first) try {
   if (!calls_entity(request)) return false;
 
-  // Rebuild the call as the other version of the program would have sent it.
+  // Whether a call accepts a late reply depends on the handler's responder. Flip that flag to
+  // rebuild the call as the other version of the program would have sent it.
   const auto as_before = with_edited_call(request, [&](message::Invoke::Builder call) {
     call.setAcceptsLateReply(!call.getAcceptsLateReply());
     call.setIdempotencyKey(call.getAcceptsLateReply() ? request.getIdempotencyKey() : 0);

@@ -8,7 +8,8 @@ namespace understudy {
 
 namespace {
 
-/// A service's clock runs up to 1 % fast while it is being corrected, so keys get a margin.
+/// Returns when a key expires. The service's clock runs up to 1 % fast while it is being corrected,
+/// so keys are kept 2 % longer than their lifetime.
 std::int64_t expiry_ms(std::int64_t time_ms, key_lifetime lifetime) {
   const auto lifetime_ms = std::int64_t{lifetime.seconds} * 1000;
   const auto kept_ms = lifetime_ms + lifetime_ms / 50;
@@ -58,7 +59,8 @@ void idempotency_table::insert(std::uint64_t key, entry added) {
 
 void idempotency_table::erase(entry_map::iterator position) {
   const auto& kept = position->second;
-  // The retry of a temporary key knows the key's lifetime, and needs no such mark.
+  // Remember up to when keys are gone, so that a late retry is not taken for a new request. The
+  // retry of a temporary key carries the key's lifetime, and can tell that by itself.
   if (!kept.lifetime.is_temporary) mark_forgotten_until(kept.time_ms);
   claim_->remove(kept.owner, memory_of(kept));
   entries_.erase(position);
@@ -74,7 +76,8 @@ void idempotency_table::expire(std::int64_t now_ms) {
   const auto previous_ms = std::exchange(latest_ms_, std::max(latest_ms_, now_ms));
   if (!has_expired_key(now_ms)) return;
 
-  // If the clock has stepped, a key that seems to be days old may be only seconds old.
+  // If the clock has jumped ahead, a key that seems to be days old may be only seconds old. Treat
+  // every key up to now as possibly forgotten.
   if (now_ms - previous_ms > clock_step_threshold_ms) mark_forgotten_until(now_ms);
 
   // Remove the oldest keys of each lifetime. The next call continues where the limit stops this

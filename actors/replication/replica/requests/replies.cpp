@@ -62,8 +62,9 @@ frame encode_reply_batch(const address& replica, const sender& to, understudy::e
     bytes += encoded_size(each) - each.tail.bytes.size();
     if (has_large_body(each)) bytes -= each.body.size();
   }
-  frame_builder builder{{capnp::typeId<message::ReplyBatch>(), replica, to.actor, epoch, true},
-                        header_words + bytes / sizeof(capnp::word)};
+  frame_builder builder{
+      {capnp::typeId<message::ReplyBatch>(), replica, to.actor, epoch, /*overtakes=*/true},
+      header_words + bytes / sizeof(capnp::word)};
 
   auto reply = builder.body<message::ReplyBatch>();
   reply.setSession(header.session.value);

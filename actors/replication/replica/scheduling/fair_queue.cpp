@@ -1,3 +1,7 @@
+// The queue is a tree of four levels: the root, the users, their flows, and the flows' subflows,
+// which hold the *runs* of requests. Each branch keeps its children in the order of their turns, so
+// the next request is always found by following the first children. Passing the turn moves a first
+// child to the end of its list.
 #include "actors/replication/replica/scheduling/fair_queue.hpp"
 
 #include <algorithm>

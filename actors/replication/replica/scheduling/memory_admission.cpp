@@ -10,7 +10,8 @@ std::optional<rejection> check_key_room(const node_context& node, const std::str
   const auto full = node.memory->find_full_key_share(key);
   if (!full) return std::nullopt;
 
-  // The finding outlasts the pause of a client that retries after its timeout.
+  // Keep the finding for two request timeouts, so that it does not vanish between a client's
+  // retries.
   node.notices->replace("keys of " + service, {findings::keys_full({*full}, service)},
                         node.ports.clock->now() + 2 * node.timing.request_timeout);
 

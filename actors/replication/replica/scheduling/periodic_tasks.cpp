@@ -52,7 +52,7 @@ void start_periodic_tasks(
   for (const auto& definition : svc.periodic_tasks())
     schedule_next_run(
         self, std::make_shared<scheduled_task>(scheduled_task{queue, definition, group, run}),
-        false);
+        /*has_more=*/false);
 }
 
 }  // namespace understudy

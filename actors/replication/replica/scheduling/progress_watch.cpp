@@ -17,7 +17,11 @@ namespace {
 /// counts as one sample, however long the pause is.
 constexpr int samples_per_stall = 10;
 
-/// Is owned by its pending timer or work item.
+/// Watches one stage of a replica. Its pending timer or work item owns it.
+///
+/// check() takes a sample, the *mark*. If the mark has not changed, the watch waits until the disk
+/// has responded, and only then schedules the next sample. After `samples_per_stall` equal marks in
+/// a row, the disk cannot be the cause, and the replica counts as stalled.
 class progress_watch : public std::enable_shared_from_this<progress_watch> {
  public:
   progress_watch(node_actor& self, actor_key replica, const char* work,
@@ -42,7 +46,7 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
       ++repeats_;
       if (repeats_ < samples_per_stall) {
         probe_log_lane();
-        await_disk(0);
+        await_disk(/*position=*/0);
         return;
       }
 
@@ -63,9 +67,12 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
         [watch = shared_from_this(), position](done) { watch->await_disk(position + 1); });
   }
 
-  /// Only this lane shows a stalled disk, because a bulk work item may also take long on a good
-  /// disk. The notice makes the node unready, so it must spare a saturated disk that still answers
-  /// requests.
+  /// Reports a stalled disk unless an empty work item passes the log lane within the request
+  /// timeout.
+  ///
+  /// The other lanes prove nothing, because a bulk work item may take long on a good disk. The
+  /// delay is that long because the notice makes the node unready, which a disk that is merely
+  /// saturated must not do.
   void probe_log_lane() {
     disk_awaited_since_ = self_.now();
     report_stalled_disk(*disk_awaited_since_, self_.node().timing.request_timeout);
@@ -95,9 +102,9 @@ class progress_watch : public std::enable_shared_from_this<progress_watch> {
   actor_key replica_;
   const char* work_;
   std::function<progress_mark()> sample_;
-  progress_mark mark_;
-  int repeats_ = 0;
-  std::optional<time_point> disk_awaited_since_;
+  progress_mark mark_;  ///< The latest sample.
+  int repeats_ = 0;     ///< How many samples in a row have equaled their predecessor.
+  std::optional<time_point> disk_awaited_since_;  ///< Set while probe_log_lane() waits.
 };
 
 }  // namespace

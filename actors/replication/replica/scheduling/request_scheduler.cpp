@@ -1,3 +1,20 @@
+// The path of a batch:
+// 1. submit() executes it at once if nothing waits and the handlers have time left. Usually that is
+//    all.
+// 2. enqueue() splits the rest into runs, and admit() queues or refuses each of them.
+// 3. schedule_turn() lets the event loop pause, and then run_turn() calls run_slice() until the
+//    time is up. Each slice runs in the actor that owns its batch, and post_turn() moves between
+//    actors.
+// 4. sweep() refuses what has waited too long, and tells the clients what still waits.
+//
+// Terms:
+// - A *slice* is the part of one batch that a replica executes in one call. A *run* is a sequence
+//   of requests of one batch that wait in the same subflow (fair_queue.hpp).
+// - A *turn* is the time between two pauses, in which handlers may run for `slice_time`.
+// - The *debt* is the handler time that no pause has made up for yet.
+// - A *wave* is a set of upcoming requests of one partition, whose handlers run in parallel and
+//   ahead of their turn (entities::speculation).
+// - An *outside* client is connected from outside the cluster, so its timeout is unknown.
 #include "actors/replication/replica/scheduling/request_scheduler.hpp"
 
 #include "actors/replication/replica/requests/transfer_time.hpp"
@@ -21,8 +38,8 @@ using namespace std::chrono_literals;
 constexpr int handler_time_per_pause = 8;
 constexpr duration slice_pause_max = 10ms;
 constexpr duration scheduler_sweep_interval = 50ms;
-/// The time after a slow batch in which its retries are dropped. Such retries were sent before the
-/// client could have the replies.
+/// How long the retries of a slow batch are still dropped after the batch has finished. Such a
+/// retry has crossed the replies on their way to the client.
 constexpr duration crossing_retry_window = 100ms;
 /// Batches up to this size may use a reserve beyond the bound on the bytes.
 constexpr std::size_t small_batch_bytes_max = 4u << 10;
@@ -138,7 +155,8 @@ duration age_of_batch(const node_context& node, message::SubmitBatch::Reader hea
 
 /// Returns true if `next` belongs to the run that begins with `first`.
 bool is_same_run(message::Request::Reader first, message::Request::Reader next) {
-  // The calls that must follow `first` stay with it, because another subflow could overtake it.
+  // An actor's ordered calls must not overtake each other, as they could in different subflows.
+  // getFollowers() is the number of ordered calls after `first`, which therefore stay in its run.
   const auto calls_between = next.getSequence() - first.getSequence() - 1;
   if (calls_between < first.getFollowers()) return true;
   return first.getUser() == next.getUser() && first.getFlow() == next.getFlow() &&
@@ -149,9 +167,9 @@ subflow_id subflow_of(const scheduled_batch& batch, message::Request::Reader req
   const auto client = batch.client.node.value ^ batch.client.actor.value;
   if (request.getType() == capnp::typeId<message::OutboxRequest>())
     return {background_user, request.getFlow(), client ^ request.getLane()};
-  // An actor names no subflow for its calls. They get one for each partition, because a wave cannot
-  // take a request from the middle of a subflow. Named subflows have the lowest 16 bits to
-  // themselves.
+  // A request may name its subflow in the field `lane`. An actor's calls name none, and get one
+  // subflow for each partition. If partitions shared a subflow, a wave would need requests from the
+  // middle of it. The shift keeps these ids apart from the named ones, which have 16 bits.
   const auto subflow_of_partition = batch.encoded.head().to.value << 16;
   const auto subflow = request.getLane() != 0 ? request.getLane() : subflow_of_partition;
   return {request.getUser(), request.getFlow(), client ^ subflow};
@@ -219,7 +237,7 @@ void request_scheduler::submit(request_queue& owner, single_request request) {
   const auto& node = owner.actor_->node();
   const auto now = owner.actor_->now();
   if (may_run_at_once(now)) {
-    request.run(nullptr);
+    request.run(/*refusal=*/nullptr);
     charge(node, now);
     return;
   }
@@ -234,11 +252,12 @@ void request_scheduler::submit(request_queue& owner, single_request request) {
   const bool fits = !is_outside || has_room(node, request.bytes);
   queued->bytes = request.bytes;
   memory_.add(queued->bytes);
-  admit(request.subflow, {queued, 0, 1}, is_outside, fits, now);
+  admit(request.subflow, {queued, /*begin=*/0, /*end=*/1}, is_outside, fits, now);
   schedule_turn();
 }
 
-/// Credits the time without handlers, and returns true if the current slice has time left.
+/// Returns true if a new request may run without waiting. Also reduces the debt for the time that
+/// has passed without handlers.
 bool request_scheduler::may_run_at_once(time_point now) {
   // A request must not overtake those that wait.
   if (!waiting_.empty()) return false;
@@ -249,7 +268,8 @@ bool request_scheduler::may_run_at_once(time_point now) {
   return debt_ < slice_time;
 }
 
-/// `first` names the first request of a batch. A retry has a subset of the original's requests.
+/// Returns true if the batch that begins with the request `first` is a retry that can be dropped. A
+/// retry holds a subset of the original batch's requests.
 bool request_scheduler::is_repeated(const request_queue& owner, const batch_key& first,
                                     time_point now) const {
   // The batches are keyed by their last request, so this finds the only one that may contain it.
@@ -263,8 +283,12 @@ bool request_scheduler::is_repeated(const request_queue& owner, const batch_key&
   return known.waiting_count > 0 || now - known.updated_at < crossing_retry_window;
 }
 
-/// Leaves a fifth of the timeout for the commit and the reply. The age of a batch rests on wall
-/// clocks, so the age counts only after congestion: a wrong clock must not stop an idle node.
+/// Returns the time by which the requests of `batch` must start. That is after four fifths of the
+/// timeout, which leaves one fifth for the commit and the reply.
+///
+/// The time that the batch has spent on its way is subtracted only if the node was congested
+/// lately. That age comes from wall clocks, and a wrong clock must not make an idle node refuse
+/// requests.
 time_point request_scheduler::deadline_of(const node_context& node, const scheduled_batch& batch,
                                           message::SubmitBatch::Reader header,
                                           time_point now) const {
@@ -274,8 +298,8 @@ time_point request_scheduler::deadline_of(const node_context& node, const schedu
   return now - age + timeout / 5 * 4 + transfer_time(batch.encoded.size());
 }
 
-/// Admits or refuses the requests from `position` on. A run is judged by its first request, so a
-/// pipeline is cut only at its deadline.
+/// Admits or refuses the requests from `position` on. Each run is admitted or refused as a whole,
+/// so that a pipeline of requests is not cut in the middle, unless its deadline passes.
 void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
                                 message::SubmitBatch::Reader header, unsigned position,
                                 time_point now) {
@@ -285,7 +309,7 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
   memory_.add(batch->bytes);
   batch->waiting_count = requests.size() - position;
   batch->updated_at = now;
-  if (batch->waiting_count == 0) return release(*batch, 0, now);
+  if (batch->waiting_count == 0) return release(*batch, /*count=*/0, now);
 
   // Split the requests into runs, each of which waits in one place.
   while (position < requests.size()) {
@@ -299,12 +323,14 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
 
 bool request_scheduler::has_room(const node_context& node, std::size_t bytes) const {
   const auto reserve = bytes <= small_batch_bytes_max ? memory_.bound() / 4 : 0;
-  // The metadata group has no memory limit. Its higher bound leaves room for operators' commands.
+  // A node without a memory limit, such as that of the metadata group, gets twice the bound. That
+  // leaves room for operators' commands.
   const auto bytes_max = node.memory->is_limited() ? memory_.limit() : 2 * memory_.bound();
   return memory_.bytes() < bytes_max + reserve;
 }
 
-/// Queues `run`, or refuses it if it would not be executed in time.
+/// Queues `run`, or refuses it if it would not be executed in time. `fits` is false if the waiting
+/// requests have no memory left for it.
 void request_scheduler::admit(subflow_id subflow, request_run run, bool is_outside, bool fits,
                               time_point now) {
   const auto deadline = run.batch->deadline;
@@ -347,7 +373,8 @@ void request_scheduler::schedule_turn() {
     next = &delayed_.front();
   if (next == nullptr) return;
 
-  // A pause of 0 would mean that the previous turn continues.
+  // Wait for at least one tick of the clock, because post_turn() takes a pause of 0 to mean that
+  // the current turn continues.
   pause_ = debt_ / handler_time_per_pause;
   post_turn(*next->batch->owner, std::max(pause_, duration{1}));
 }
@@ -380,7 +407,8 @@ void request_scheduler::run_turn(request_queue& owner) {
   while (!refused_.empty() || !waiting_.empty()) {
     if (debt_ >= slice_time && turn.is_slice_over(debt_at_)) break;
 
-    // The results of a wave would be lost if the turn passed to another partition.
+    // A wave has already computed results for further requests of this partition. Serve those
+    // first, because the results would be lost if the turn passed to another partition.
     if (turn.has_results()) waiting_.prefer(belongs_to(owner));
 
     // Rejections go first, because they are cheap. A request runs only in the actor that owns it.
@@ -388,7 +416,8 @@ void request_scheduler::run_turn(request_queue& owner) {
     auto& next_owner = *source.front().batch->owner;
     if (&next_owner != &owner) return post_turn(next_owner, 0ns);
 
-    // A slow background handler would hold up the commits of the requests that have just run.
+    // Background handlers may be slow, and would delay the commits of the client requests that have
+    // just run. So insert one more pause before them, in which those commits can proceed.
     const bool is_background = source.front_user() == background_user;
     if (is_background && has_served_clients_ && pause_ > 0ns) {
       const auto pause = std::exchange(pause_, 0ns);
@@ -429,7 +458,7 @@ void request_scheduler::run_slice(fair_queue& source, const entities::speculatio
   if (batch->work) {
     const auto* refusal = source.front().refusal;
     source.pop();
-    release(*batch, 1, started_at);
+    release(*batch, /*count=*/1, started_at);
     batch->work(refusal);
     charge(node, started_at);
     return;
@@ -452,7 +481,8 @@ void request_scheduler::run_slice(fair_queue& source, const entities::speculatio
       for (const auto& run : rest) count += run.end - run.begin;
   }
 
-  // A dropped batch has no replies on the way, so its retry must not be dropped as well.
+  // Record when the batch has ended. A dropped batch has sent no replies, so its retry is needed.
+  // Backdate its end, so that is_repeated() lets the retry through.
   release(*batch, count, drops_rest ? debt_at_ - crossing_retry_window : debt_at_);
 }
 
@@ -514,7 +544,7 @@ void request_scheduler::notify_clients(const node_context& node, duration interv
       notice.setSession(to.session);
       notice.setWaiting(kj::arrayPtr(each.second.data(), each.second.size()));
     };
-    const envelope head{0, {node.id, to.replica}, to.client.actor, {}, true};
+    const envelope head{0, {node.id, to.replica}, to.client.actor, {}, /*overtakes=*/true};
     (void)node.send(to.client.node,
                     make_frame<message::ReplyBatch>(head, fill, 24 + each.second.size()));
   }
@@ -561,7 +591,9 @@ void request_scheduler::remove(request_queue& owner) {
 }
 
 progress_mark request_scheduler::progress(const request_queue& owner) const {
-  // Only the replacement of the turn's owner frees a lost turn. Other replicas merely wait for it.
+  // The progress watch replaces a replica whose mark stands still (progress_watch.hpp). If a turn
+  // is stuck, only replacing its owner helps, so the replicas that merely wait for it report no
+  // mark.
   const auto is_waiting = [&](const auto& each) {
     return each.second->owner == &owner && each.second->waiting_count > 0;
   };

@@ -1,3 +1,12 @@
+// A download takes these steps. File operations run on the executor, and everything else in the
+// owner's actor.
+// 1. The first chunk of a snapshot makes start() create the file, or keep the intact part of an
+//    earlier attempt. The reply tells the sender where to continue.
+// 2. write() appends each chunk that is next in order, and on_written() acknowledges it.
+// 3. After the last chunk, `on_complete` lets the owner install the snapshot, and finish() replies.
+//
+// A *probe* is an empty chunk, which only asks for the current offset. Resetting `token_` cancels
+// the pending file operations of a download.
 #include "actors/replication/replica/snapshots/snapshot_download.hpp"
 
 #include "actors/replication/replica/snapshots/transfer_window.hpp"
@@ -32,8 +41,9 @@ status remove_downloads(const log_files& files, const std::string& kept_path) {
   return done{};
 }
 
-/// Deletes the file at `path` if `outcome` is an error. After a failed fsync, the data may be
-/// readable but never reach the disk. On a full disk, the log needs the space.
+/// Deletes the file at `path` if `outcome` is an error, so that no later attempt resumes it. After
+/// a failed fsync, the data may be readable but never reach the disk. And on a full disk, the log
+/// needs the space.
 status remove_on_error(status outcome, disk& storage, const std::string& path) {
   if (!outcome) (void)storage.remove(path);
   return outcome;
@@ -75,12 +85,12 @@ rules::chunk_verdict rules::check_chunk(const std::optional<download_progress>& 
 }
 
 rules::snapshot_chunk read_snapshot_chunk(message::SnapshotChunk::Reader chunk) {
-  return {{{chunk.getIndex()}, {chunk.getEntryEpoch()}, chunk.getSalt()},
-          chunk.getTotalBytes(),
-          chunk.getOffset(),
-          text_of(chunk.getBytes()),
-          chunk.getChecksum(),
-          chunk.getAttempt()};
+  return {.id = {{chunk.getIndex()}, {chunk.getEntryEpoch()}, chunk.getSalt()},
+          .total_bytes = chunk.getTotalBytes(),
+          .offset = chunk.getOffset(),
+          .bytes = text_of(chunk.getBytes()),
+          .checksum = chunk.getChecksum(),
+          .attempt = chunk.getAttempt()};
 }
 
 snapshot_download::snapshot_download(node_actor& owner, std::shared_ptr<log_files> files,
@@ -114,7 +124,7 @@ void snapshot_download::handle_chunk(const rules::snapshot_chunk& chunk, node_id
 
 /// Begins a download, and tells the sender at which offset to continue once the file is ready.
 void snapshot_download::start(const rules::snapshot_chunk& chunk) {
-  progress_ = {chunk.id, chunk.total_bytes, 0, /*busy=*/true};
+  progress_ = {chunk.id, chunk.total_bytes, /*written_bytes=*/0, /*busy=*/true};
   queued_memory_->set(0);
   token_ = std::make_shared<const done>();
   const auto size = std::make_shared<std::uint64_t>();

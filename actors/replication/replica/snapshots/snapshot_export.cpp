@@ -25,7 +25,8 @@ void snapshot_export::before_change(const committed_records& records, std::strin
   const bool is_first_change = changed_.insert(id).second;
   if (!is_first_change) return;
 
-  // Save the old value. A record that does not exist yet is only skipped by the scan.
+  // Save the old value. If the record does not exist yet, its key in `changed_` is enough, which
+  // makes the scan skip it.
   auto added_bytes = changed_key_bytes;
   if (const auto value = records.get(key)) {
     if (saved_.empty() || saved_.back().size() >= chunk_bytes) {
@@ -38,7 +39,8 @@ void snapshot_export::before_change(const committed_records& records, std::strin
   }
   charge(added_bytes);
 } catch (...) {
-  // The service's merge function has failed. rejection_from_exception() rethrows a state_failure.
+  // Reading a record may run the service's merge function, whose failure ends only the export. A
+  // failure of the storage engine propagates, because rejection_from_exception() rethrows it.
   fail({errc::invalid_input, rejection_from_exception().text});
 }
 

@@ -1,3 +1,12 @@
+// The upload sends one chunk at a time through this loop, and `awaited_` says where it stands:
+// 1. schedule_chunk() waits until the window has room (`window`), and then for the rate limits
+//    (`rate_limit`).
+// 2. on_chunk_due() reads the next chunk (`source`), unless one is held that must be sent again.
+// 3. send_held_chunk() sends it, and returns to step 1.
+// handle_reply() frees the acknowledged chunks, which opens the window again.
+//
+// A chunk is *held* in memory from its read until its acknowledgement. A *probe* is an empty chunk,
+// sent by send({}), which asks the receiver for its offset.
 #include "actors/replication/replica/snapshots/snapshot_upload.hpp"
 
 #include "messages/text.hpp"
@@ -52,8 +61,9 @@ void snapshot_upload::handle_reply(message::SnapshotReply::Reader reply) {
 
   // After a gap, go back to the acknowledged offset, and send the held chunks again.
   if (reply.getHasGap()) {
-    // A late reply may be behind `offset_`. Only a receiver that has lost data is behind the start
-    // of the attempt.
+    // Normally, the held chunks cover the gap, even if this reply is late and behind `offset_`. A
+    // receiver that is behind the start of this attempt has lost data, so read the source again
+    // from there.
     if (written < attempt_offset_) continue_at(written);
     ++attempt_;
     attempt_offset_ = offset_;
@@ -101,7 +111,8 @@ bool snapshot_upload::can_send() const {
   return has_more && has_room_for_chunk(held_memory_);
 }
 
-/// Even a chunk that is due takes a timer, so that requests run between the chunks of a window.
+/// Sets a timer for the next chunk, if one may be sent. Even a chunk that is due now goes through
+/// the timer, so that client requests can run between the chunks.
 void snapshot_upload::schedule_chunk() {
   if (awaited_ != awaited::window || !can_send()) return;
   awaited_ = awaited::rate_limit;

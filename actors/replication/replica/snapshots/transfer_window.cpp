@@ -17,8 +17,9 @@ void transfer_window::on_acknowledged(std::size_t bytes, time_point sent_at, tim
   recent_.push_back({now, bytes});
   while (now - recent_.front().at > round_trip_min_ * 3 / 2) recent_.pop_front();
 
-  // One more chunk keeps the link busy while a reply travels. If a chunk takes four round trips,
-  // the link is already busy for three quarters of the time, and a short queue is worth more.
+  // Allow one more chunk, which keeps the link busy while a reply travels. Leave it out if a chunk
+  // takes four round trips or more: the link is then busy for most of the time anyway, and the
+  // extra chunk would only delay other frames.
   bytes_ = delay < 4 * round_trip_min_ ? bytes : 0;
   for (const auto& each : recent_) bytes_ += each.bytes;
 }

@@ -1,3 +1,12 @@
+// Runs one handler of the application, and turns its outcome into a reply or a rejection.
+// execute(), at the end of the file, takes these steps:
+//
+// 1. Find the handler, and refuse a request with fields that this program does not know.
+// 2. Note which request is running, in case it crashes the node (request_blame).
+// 3. Run the handler on a guarded_view, which enforces the budget and the partition's bounds.
+// 4. Serialize the reply, or translate the handler's exception (rejection_from_handler()).
+//
+// A *foreign* key is one that belongs to another partition.
 #include "runtime/service/execute.hpp"
 
 #include "messages/text.hpp"
@@ -49,8 +58,9 @@ class guarded_view final : public record_view {
     check_put(key, value);
     base_.overwrite(key, std::move(value));
   }
-  /// Permits erasing a misplaced record that this partition does store, for example after a change
-  /// of service::partition_by(). Otherwise a task that scans and erases would fail forever.
+  /// Unlike a put, an erase may name a key of another partition, if this partition stores it. Such
+  /// misplaced records remain after a change of service::partition_by(), and a task that scans and
+  /// erases records would otherwise fail on them forever.
   void erase(std::string_view key) override {
     budget_.charge_change(key.size());
     if (is_first_foreign(key) && !base_.get(key)) foreign_key_ = key;
@@ -96,8 +106,10 @@ class guarded_view final : public record_view {
           "the key " + quote_key(key) + " is reserved for the framework; use another key"}));
     if (is_first_foreign(key)) foreign_key_ = key;
   }
-  /// In a service with entities, kind_view keeps handlers away from the hidden records. A service
-  /// without entities must not use their keys either, because a backup omits some of these keys.
+  /// Returns true if `key` looks like one of the framework's own records, which the service must
+  /// not write. Only a service without entities needs this check, because it does not register the
+  /// key namespaces of the hidden records. A backup omits some of these keys, so its data would be
+  /// lost.
   bool is_reserved(std::string_view key) const {
     if (!key.starts_with('\0')) return false;  // The fast path: all reserved keys begin so.
     if (key == restore_marker_key) return true;
@@ -121,7 +133,10 @@ class guarded_view final : public record_view {
   pinned_bytes large_record_;
 };
 
-/// Serializes `reply`, but leaves out a second and last segment that lies within `record`.
+/// Serializes `reply`, without copying a large record that the reply returns.
+///
+/// A handler can make a stored record the second segment of its reply. If that segment lies within
+/// `record`, it becomes the result's *tail*, which refers to the record instead of copying it.
 execution_result serialize_with_tail(capnp::MessageBuilder& reply, const pinned_bytes& record) {
   const auto segments = reply.getSegmentsForOutput();
   constexpr std::size_t tail_words_min = 512;  // Each tail is one of a frame's few segments.
@@ -135,7 +150,8 @@ execution_result serialize_with_tail(capnp::MessageBuilder& reply, const pinned_
       std::less{}(record.bytes.data() + record.bytes.size(), tail.data() + tail.size());
   if (starts_before || ends_after) return {to_bytes(reply)};
 
-  // See append_bytes() for the segment table.
+  // Write Cap'n Proto's segment table, as append_bytes() does: the number of segments minus 1, the
+  // size of each in words, and padding.
   const std::uint32_t table[] = {1, static_cast<std::uint32_t>(segments[0].size()),
                                  static_cast<std::uint32_t>(segments[1].size()), 0};
   std::string bytes{reinterpret_cast<const char*>(table), sizeof table};
@@ -158,7 +174,8 @@ const service::request_type* find_request_type(const service& target, std::uint6
   return id == capnp::typeId<message::ImportRecords>() ? &import_request_type() : target.find(id);
 }
 
-/// Names the work of one request while it exists, so that a crash can be blamed on that request.
+/// While this object exists, the node knows which request is running, and can blame a crash on it.
+/// Work that has been blamed for crashes is *parked*: the node refuses to run it again.
 class request_blame {
  public:
   /// Throws inner_rejection if the request is parked.
@@ -166,7 +183,8 @@ class request_blame {
                 message::Request::Reader request)
       : work_(classify(type, request)), scope_(node.ports, require_unparked(node, work_)) {
     if (type.class_of || !type.keys_of) return;
-    // The function that finds the key can crash too, so it runs within the first scope.
+    // The request can be named more precisely by its first key. But the application's function that
+    // finds the key can crash too, so it runs under the first, less precise name.
     const auto declared = type.keys_of(request.getBody());
     if (declared.keys.empty() || declared.keys.front().empty()) return;
     keyed_work_ = running_work::of_request(type.label, declared.keys.front(), work_.subject.sender);
@@ -262,8 +280,9 @@ rejection rejection_from_handler(const node_context& node, const std::string& ha
     return {e.reason, e.what(), e.code()};
   } catch (...) {
     auto cause = rejection_from_exception();
-    // Cap'n Proto throws alike for a malformed request and for a handler's mistake.
-    // The request is checked only now, so that a successful request pays nothing for the check.
+    // Decide whether the handler has a bug. Cap'n Proto throws the same exception for a malformed
+    // request and for a handler's misuse of a message, so a well-formed request points to the
+    // handler. The request is checked only now, so that a successful request pays nothing for it.
     const bool is_bug = cause.reason == message::Reason::MALFORMED
                             ? is_well_formed(schema, request)
                             : cause.reason == message::Reason::INTERNAL_ERROR;
@@ -303,7 +322,7 @@ execution_result execute(const service& target, message::Request::Reader request
     small_message_builder reply;
     request_budget budget{limits, &reply};
     guarded_view guard{target, records, budget, text_of(request.getTrace()),
-                       type == &import_request_type()};
+                       /*is_restore=*/type == &import_request_type()};
     budget.run([&] { run_request_handler(node, *type, guard, request.getBody(), reply); });
 
     if (guard.foreign_key()) {

@@ -60,7 +60,8 @@ channel_name channel_name::parse(std::string_view text) {
 
 std::string hidden_key::stored() const {
   // PREFIX PARTITION/SECTION/NAME, built with one allocation.
-  const auto prefix = hidden_prefix(section >= section::timer);
+  const bool is_ordered = section >= section::timer;  // See the table in the header.
+  const auto prefix = hidden_prefix(is_ordered);
   std::string key;
   key.reserve(prefix.size() + 16 + name.size());
   key += prefix;

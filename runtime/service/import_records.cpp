@@ -47,7 +47,8 @@ void inspect_partition(record_view& records, const std::optional<restore_marker>
                        ImportRecords::Reply::Builder reply) {
   using state = ImportRecords::State;
   records.read_only();
-  // Depends on all records, so the reply's log index covers every earlier write.
+  // A reply waits for the commit of the data that it depends on. empty() depends on all records, so
+  // it is called in every case, and the reply then confirms all earlier writes.
   const bool is_empty = records.empty();
   if (!marker || marker->is_frozen()) {
     reply.setState(is_empty ? state::EMPTY : state::OCCUPIED);
@@ -65,7 +66,8 @@ void write_imported_records(record_view& records, std::string_view encoded) {
   if (!is_valid) throw rejected{"the imported records are malformed"};
 }
 
-/// Uses the reserves, because a full cluster is a common reason to move into a larger one.
+/// Stores or erases the marker of a freeze. The write may use the reserves of memory and disk,
+/// because a full cluster is a common reason to freeze it and move to a larger one.
 void set_frozen(record_view& records, const std::optional<restore_marker>& marker, bool is_frozen) {
   // There is only one marker, and that of a restore must not be overwritten.
   if (marker && !marker->is_frozen()) throw rejected{unfinished_restore_reason};
@@ -113,8 +115,8 @@ void import_records(record_view& records, capnp::AnyPointer::Reader body,
       if (!marker->is_loaded() || marker->backup_id != request.getBackupId())
         throw rejected{superseded};
       return records.erase(restore_marker_key);
-    case ImportRecords::FREEZE: return set_frozen(records, marker, true);
-    case ImportRecords::UNFREEZE: return set_frozen(records, marker, false);
+    case ImportRecords::FREEZE: return set_frozen(records, marker, /*is_frozen=*/true);
+    case ImportRecords::UNFREEZE: return set_frozen(records, marker, /*is_frozen=*/false);
   }
   throw rejected{"this node does not know the step of the restore; finish the upgrade"};
 }

@@ -20,8 +20,12 @@ key_page scan_keys(record_view& records, std::string_view prefix, const key_posi
       found.emplace_back(slot, key);
   });
 
-  // A slot in which the scan has stopped is read again, unless that slot alone exceeds the budget.
-  // Keys beyond the new position are left to the next page, so that none is returned twice.
+  // Find where the next page starts. The scan returns slot 0 when it is complete, but also when it
+  // has stopped inside slot 0, which the bookmark tells apart.
+  //
+  // If the scan has reached a later slot, the next page reads that slot from its start. If it has
+  // not left the first slot, the next page continues after the bookmark's key. Keys beyond the new
+  // position are left to the next page, so that none is returned twice.
   key_page page;
   const bool has_more = next != 0 || bookmark.is_inside(0);
   if (has_more) {
@@ -37,8 +41,8 @@ key_page scan_keys(record_view& records, std::string_view prefix, const key_posi
       // The scan is past all of the slot's keys with the prefix.
       page.next = key_position{next + 1, {}};
     } else {
-      // These keys are still to come. The position excludes the prefix itself,
-      // which may be a key too.
+      // The keys with the prefix are still to come, so continue at the prefix. A position counts as
+      // visited, so a record whose key equals the prefix must go into this page.
       page.next->key = prefix;
       if (state::slot_of(prefix) == next && records.get(prefix)) found.emplace_back(next, prefix);
     }

@@ -1,3 +1,12 @@
+// This file has three parts: applying a write to the cells of a record, encoding cells and writes,
+// and naming the parts of a record that a write has changed (effects_of()).
+//
+// An example of a counter: node a adds 2 and then 3, so its contribution has the total 5. Node b
+// has seen only the 2, and resets the counter. Its write carries the observed total 2, which
+// becomes the reset total of the contribution. The counter then reads 5 - 2 = 3 on every replica.
+//
+// A *dot* identifies a log entry by its origin and number. A *tag* is a dot packed into 64 bits,
+// and `dot_of` unpacks it.
 #include "runtime/service/crdt/cells.hpp"
 
 #include "runtime/service/crdt/varint.hpp"
@@ -180,8 +189,8 @@ std::int64_t contribution::net_value() const {
   return wrapping_add(wrapping_sub(total, reset_total), carried.amount);
 }
 
-/// Both the total and the reset total cover a prefix of the origin's entries, so the longer prefix
-/// wins.
+/// The total and the reset total each sum up the origin's increments up to some entry. For each of
+/// the two, the side that reaches the later entry is the more complete one, and wins.
 void contribution::merge(const contribution& other) {
   if (tag < other.tag) {
     tag = other.tag;
@@ -278,12 +287,13 @@ std::vector<observed_total> observed_totals_of(const cell& observed,
 }
 
 cell_delta cell_map::make_reset_delta(const tag_resolver& dot_of) const {
-  cell_delta delta{true, {}};
+  cell_delta delta{.resets_all = true};
 
   // `resets_all` removes the versions. Only counters need their own change, for the totals.
   for (const auto& each : cells_)
     if (!each.contributions.empty())
-      delta.changes.push_back({each.id, true, observed_totals_of(each, dot_of)});
+      delta.changes.push_back(
+          {.id = each.id, .resets = true, .observed_totals = observed_totals_of(each, dot_of)});
   return delta;
 }
 
@@ -299,6 +309,8 @@ std::optional<cell_change::counter_increment> cell_map::make_increment(
       existing = each;
       break;
     }
+
+  // An increment of 0 cannot overflow.
   if (old_value == new_value)
     return cell_change::counter_increment{0, existing.total, existing.generation};
 
@@ -342,7 +354,8 @@ std::optional<cell_delta> cell_delta::decode(std::string_view bytes) {
 }
 
 std::optional<field_numbers> changed_fields(std::string_view value) {
-  // See lww_fields.hpp for the format. A field with the timestamp 0 was set by this very write.
+  // The value begins with the timestamp of all unlisted fields, followed by the listed fields with
+  // their timestamps (lww_fields.cpp). The timestamp 0 marks the fields that this write has set.
   varint_reader in{value};
   if (in.fixed64() == 0) return std::nullopt;
   field_numbers changed;
@@ -371,7 +384,7 @@ std::vector<write_effect> effects_of(const change& record_change) {
     const bool is_set_element = each.value->empty() && !each.id.empty();
     if (is_set_element) continue;
 
-    // The shared cell has an effect for each changed field. Any other cell is one effect.
+    // The last-write-wins cell has an effect for each changed field. Any other cell is one effect.
     const auto fields = each.id == lww_cell_id ? changed_fields(*each.value) : std::nullopt;
     if (!fields) effects.push_back({std::string{each.id}, change_kind::put});
     for (const auto number : fields.value_or(field_numbers{})) {
@@ -383,7 +396,7 @@ std::vector<write_effect> effects_of(const change& record_change) {
 }
 
 bool paths_overlap(std::string_view path, std::string_view other) {
-  // The whole record contains every path, and the shared cell contains the paths of its fields.
+  // The whole record contains every path, and the last-write-wins cell those of its fields.
   const auto within = [](std::string_view inner, std::string_view outer) {
     return outer.empty() || inner == outer ||
            (outer == lww_cell_id && inner.starts_with(lww_cell_id));

@@ -1,3 +1,12 @@
+// The file has one part for each direction:
+//
+// - Writing. flatten_record() lists the *leaves* of a record: its counters, set elements and map
+//   entries. delta_builder compares the leaves before and after the handler, and records each
+//   difference as a change of a cell.
+// - Reading. materialize() starts with the last-write-wins fields, and adds each counter, set and
+//   map from its cells.
+//
+// The value of a counter is its *base*, which the last overwrite has stored, plus its increments.
 #include "runtime/service/crdt/crdt_codec.hpp"
 
 #include <understudy/record.hpp>
@@ -216,8 +225,11 @@ class delta_builder {
   }
 
  private:
-  /// Cancels the increments of the counters, which cell_delta::resets_all alone does not. A record
-  /// that is stored whole shows the increments of its own counters, but not those of map entries.
+  /// Cancels the increments of the counters, which cell_delta::resets_all alone does not do.
+  ///
+  /// When an edit splits a record that is stored whole, the handler has read the record's own
+  /// counters with their increments, so these must stay (`keeps_own_counters`). The increments of
+  /// map entries were not visible in such a record, and are always cancelled.
   void reset_cells(bool keeps_own_counters) {
     for (const auto& each : current_.items()) {
       const bool is_kept = keeps_own_counters && !each.id.starts_with(entry_counter_prefix);
@@ -287,7 +299,8 @@ class delta_builder {
     for (; old != before_.end(); ++old) remove(*old);
   }
 
-  /// Finds an entry's counters by their ids, because a newer version may have added counters.
+  /// Removes a set element or a map entry, with the entry's counters. These are found by their cell
+  /// ids and not through the schema, because a peer with a newer schema may have added counters.
   void remove(const leaf& old) {
     clear_cell(old.id);
 
@@ -300,6 +313,7 @@ class delta_builder {
         if (each->id.size() == prefix.size() + sizeof(std::uint16_t)) overwrite_cell(each->id);
   }
 
+  /// Writes a counter field of the record itself.
   void update_counter(const leaf& old, const leaf& now) {
     if (whole_record_ != nullptr || has_unsplit_fields_)
       split_counter(now.id, old.number, default_of(now.rule->field));
@@ -307,10 +321,17 @@ class delta_builder {
     if (old.number != now.number || !write_.before) increment(now.id, old.number, now.number);
   }
 
-  /// Writes a set element or a map entry. `old` is null if the element is new.
+  /// Writes a set element or a map entry. `old` is null if the element is new. The cases are:
+  /// - The handler changed or added the element: overwrite its cell.
+  /// - It only counted in the entry, which may be new: write a fallback.
+  /// - It left the element alone, but the element is unsplit: give a set element its cell, and a
+  /// map
+  ///   entry a fallback.
+  /// - Otherwise, write nothing.
   void update_element(const leaf* old, const leaf& now) {
     const bool has_increments = update_entry_counters(old, now);
-    // Two nodes that create an entry only to count in it overwrite nothing of each other.
+    // A new entry that has only its key and counters is no change. Two nodes that each create the
+    // entry in order to count in it then overwrite nothing of each other.
     const bool is_changed =
         old != nullptr ? old->value != now.value : now.counters.empty() || !has_only_key(now);
     const bool is_unsplit =
@@ -326,7 +347,8 @@ class delta_builder {
     }
   }
 
-  /// Returns true if the delta changes a counter of the entry.
+  /// Adds the increments of an entry's counters to the delta. Returns true if it has added
+  /// anything.
   bool update_entry_counters(const leaf* old, const leaf& now) {
     bool has_changes = false;
     for (std::size_t i = 0; i < now.counters.size(); ++i) {
@@ -341,8 +363,10 @@ class delta_builder {
     return has_changes;
   }
 
-  /// Stores the base of a counter whose value `read` comes from an unsplit value. The increments
-  /// stay, so every replica computes the same base. Returns false if there is no such base.
+  /// Moves an unsplit counter into a cell. The handler has read the value `read`, which is the
+  /// unsplit number plus the increments. The increments stay in place, so the cell gets the
+  /// difference as its base, and every replica that splits the counter computes the same base.
+  /// Returns false if the counter needs no base, or already has one.
   bool split_counter(const std::string& id, std::int64_t read, std::int64_t initial) {
     if (stored_version(id) != nullptr) return false;
 
@@ -399,6 +423,7 @@ class delta_builder {
     return change;
   }
 
+  /// Keeps `bytes` alive as long as this builder, because the delta holds only views.
   std::string_view retain(std::string bytes) { return retained_.emplace_back(std::move(bytes)); }
 
   const merge_plan& plan_;

@@ -1,3 +1,9 @@
+// Plans are built from the outside in, and the helpers below appear in the opposite order:
+//
+// 1. from_service() makes a plan for each kind of record of the service (plan_kind()).
+// 2. from_schema() adds each field of the kind's struct, and then chooses the representation.
+// 3. add_field() checks the field's annotation, and plans a counter, a set, a map or an expiry
+//    time. It also refuses annotations at a depth where they would have no effect.
 #include "runtime/service/crdt/merge_plan.hpp"
 
 #include "runtime/service/import_records.hpp"
@@ -193,7 +199,8 @@ result<merge_plan> plan_kind(const record_kinds::kind& kind,
             " has both merge annotations (understudy/merge.capnp) and a merge() function, which "
             "would never be called; remove the annotations or the function"};
 
-  // A replica finds a record's plan by the prefix of the key.
+  // A replica finds a record's plan by the prefix of the key. Several kinds without a name all have
+  // the empty prefix, so their records could not be told apart.
   const bool shares_keys =
       kind.name.empty() && std::ranges::count(all, "", &record_kinds::kind::name) > 1;
   if (!plan->is_trivial() && shares_keys)
@@ -204,8 +211,8 @@ result<merge_plan> plan_kind(const record_kinds::kind& kind,
   return plan;
 }
 
-/// Rows never merge, because tables need a single leader. Their annotations must still be valid,
-/// like those of a record under that pattern.
+/// Checks the annotations of the rows of tables. Rows never merge, because tables need a single
+/// leader. But an invalid annotation is an error under every replication pattern.
 status check_rows(const service& definition) {
   for (const auto& receiver : definition.receivers())
     for (const auto& table : receiver.tables)
@@ -272,7 +279,9 @@ result<merge_plans> merge_plans::from_service(const service& definition, conflic
 
 const merge_plan* merge_plans::find(std::string_view key) const {
   if (plans_ == nullptr || key == restore_marker_key) return nullptr;
-  // A key namespace without a plan, such as that of the timers, is no part of the unnamed kind.
+  // The keys of a named kind begin with a zero byte, and the unnamed kind has the empty prefix.
+  // That prefix must not match the keys of a namespace that has no plan, such as that of the
+  // timers.
   const bool has_namespace = plans_->size() > 1 && key.starts_with('\0');
   for (const auto& each : *plans_) {
     const bool matches = each.prefix.empty() ? !has_namespace : key.starts_with(each.prefix);

@@ -1,3 +1,18 @@
+// The records change in two ways, one for each half of this file:
+//
+// 1. Log entries. apply() checks that an entry is new and that its dependencies are here. Each
+//    change then removes the versions that its writer had seen, and a put adds its own version.
+// 2. Snapshot chunks. write_chunk() encodes a range of hash slots. merge_chunk() combines such a
+//    range with the local records: a version survives unless the other side has seen and dropped
+//    it.
+//
+// Chunks arrive one by one, so for a while some slots are newer than others, and the store is not
+// *consistent*. Each slot then remembers which entries its chunks have covered (slot_covers()), so
+// that such an entry is not applied to the slot a second time.
+//
+// A *dot* identifies an entry, and a *tag* is a dot packed into 64 bits (sibling_store.hpp). The
+// *context* of an entry covers the entries that its writer had seen. The *base* of a change is the
+// version that its handler read.
 #include "runtime/service/crdt/records.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -11,8 +26,9 @@
 namespace understudy::crdt {
 namespace {
 
-/// Names a conflict. `has_sibling` is true if a concurrent version survives, and `unseen_clear` if
-/// the change has not seen a clear. Without a sibling, the version that the change read is gone.
+/// Returns the kind of conflict that `record_change` has run into. `has_sibling` is true if a
+/// concurrent version survives. Otherwise the version that the change read is gone: either through
+/// a clear that the change has not seen (`unseen_clear`), or through an erase.
 conflict_kind classify_conflict(const change& record_change, bool has_sibling, bool unseen_clear) {
   if (record_change.kind == change_kind::clear) return conflict_kind::cleared_updated;
   if (!has_sibling && unseen_clear) return conflict_kind::cleared_updated;
@@ -97,8 +113,9 @@ result<apply_outcome> record_store::apply(const entry& incoming, std::vector<con
 
   if (applied_.covers(incoming.id)) return apply_outcome::duplicate;
 
-  // Causal delivery: the entry waits for everything that its writer had seen. Waiting is useless
-  // for a base vector that was applied, but is no longer known.
+  // Causal delivery: the entry waits for everything that its writer had seen, including the base
+  // vector against which its context is encoded. If that base vector was applied here and has been
+  // evicted since, it will never come back, so waiting would be useless.
   if (!incoming.missing_base.none() && applied_.covers(incoming.missing_base))
     return failure{errc::corrupted, "entry refers to a base vector that this replica has evicted"};
   const bool dependencies_applied = applied_.covers(incoming.context);
@@ -208,7 +225,7 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
                           [](const cell& each) { return each.siblings.empty(); }))
     return;
 
-  // The write has freed the bytes that the cells refer to.
+  // The cells point into the previous stored record, which the write has freed. Read them again.
   record_cells = siblings_.read_cells(record_change.key);
   if (auto concurrent = find_cell_conflict(record_cells, writer_entry, tag)) {
     concurrent->key = record_change.key;
@@ -229,11 +246,11 @@ std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_
 
     // The siblings are sorted newest first, so report the newest of the others.
     const auto& concurrent = each.siblings[written == each.siblings.begin() ? 1 : 0];
-    return conflict{conflict_kind::updated_both,
-                    {},
-                    writer_entry.id,
-                    siblings_.dot_of(concurrent.tag),
-                    siblings_.dot_of(each.siblings.front().tag)};
+    return conflict{.kind = conflict_kind::updated_both,
+                    .key = {},  // The caller sets the key.
+                    .incoming = writer_entry.id,
+                    .existing = siblings_.dot_of(concurrent.tag),
+                    .winner_id = siblings_.dot_of(each.siblings.front().tag)};
   }
   return std::nullopt;
 }
@@ -247,6 +264,7 @@ void record_store::record_resets(const entry& writer_entry, std::string_view key
                      {writer_entry.id, writer_entry.context[sum.origin], sum.total}, stable_);
 }
 
+/// Registers the base vector that `writer_entry` declares, and shrinks applied_ by referring to it.
 void record_store::add_base_vector(const entry& writer_entry) {
   auto covered = writer_entry.context;
   covered.advance_to(writer_entry.id);
@@ -266,7 +284,7 @@ void record_store::change_value(const entry& writer_entry, const change& record_
   // A snapshot chunk that is ahead of the log may already contain this change.
   if (!is_consistent() && slot_covers(record_change.key, writer_entry.id)) return;
   if (get(record_change.key).form == record_form::cells) {
-    apply_to_cells(writer_entry, record_change, nullptr, tag, conflicts);
+    apply_to_cells(writer_entry, record_change, /*delta=*/nullptr, tag, conflicts);
     return;
   }
 
@@ -291,8 +309,8 @@ void record_store::change_value(const entry& writer_entry, const change& record_
   if (superseded_any || record_change.kind == change_kind::put)
     siblings_.write(record_change.key, scratch_siblings_);
 
-  // A put whose base is gone conflicts with the erase that removed it. Two
-  // concurrent erases do not conflict.
+  // Report a conflict in two cases: a concurrent version survives, or the change is a put whose
+  // base a concurrent erase has removed. Two concurrent erases do not conflict.
   const bool conflict_free =
       concurrent.none() && (has_base || record_change.kind != change_kind::put);
   if (conflicts == nullptr || !is_consistent() || conflict_free) return;
@@ -321,7 +339,7 @@ void record_store::apply_clear(const entry& writer_entry, bool context_covers_al
   scan_budget unlimited{std::numeric_limits<std::size_t>::max()};
   siblings_.scan(0, unlimited, [&](std::string_view key, const auto&) { keys.emplace_back(key); });
   for (const auto& key : keys)
-    change_value(writer_entry, {change_kind::clear, key, {}, {}}, 0, conflicts);
+    change_value(writer_entry, {change_kind::clear, key, {}, {}}, /*tag=*/0, conflicts);
 }
 
 // -- snapshot chunks
@@ -372,6 +390,7 @@ std::uint32_t record_store::write_chunk(std::uint32_t first_slot, std::size_t by
       });
   siblings_.end_chunk(first_slot, next_slot);
 
+  // Write the header, the records and the rest, in the format that is described above.
   const auto end_slot = next_slot == 0 ? state::slot_count : next_slot;
   out.reserve(out.size() + body.size() + body.size() / 64);
   out.push_back(chunk_format_version);
@@ -580,6 +599,7 @@ void record_store::append_sibling_conflicts(std::string_view key,
     }
 }
 
+/// Merges the version `remote` of a record, from a snapshot that covers the entries `remote_seen`.
 void record_store::merge_record(std::string_view key, cell_map& remote,
                                 const version_vector& remote_seen,
                                 std::vector<conflict>* conflicts) {
@@ -618,8 +638,8 @@ void record_store::merge_cell(std::string_view key, cell& local, const cell& rem
   for (const auto& each : remote.siblings)
     if (!slot_covers(key, siblings_.dot_of(each.tag))) local.siblings.push_back(each);
 
-  // Contributions follow the same rule, but are matched by origin, and
-  // merged if both sides have one.
+  // The increments of counters follow the same rule, but are matched by their origin. If both sides
+  // have a contribution of one origin, the two are merged.
   const auto origin = [this](const contribution& contributed) {
     return siblings_.dot_of(contributed.tag).origin;
   };
@@ -646,7 +666,9 @@ bool record_store::slot_covers(std::string_view key, const dot& id) const {
 /// Adds the chunk's version vector to each slot of the chunk. Then advances applied_ to the entries
 /// that every slot has seen.
 void record_store::advance_slots(const decoded_chunk& merged) {
-  siblings_.absent_keys().on_cleared();  // The chunk may hide a record's creation and removal.
+  // The chunk does not show whether an absent key was created and erased meanwhile, so the
+  // revisions of all absent keys must change.
+  siblings_.absent_keys().on_cleared();
   if (is_consistent()) slot_contexts_.resize(state::slot_count);
   ahead_union_.merge(merged.context);
 
@@ -676,6 +698,7 @@ void record_store::advance_slots(const decoded_chunk& merged) {
   finish_merge_if_complete();
 }
 
+/// Returns to the consistent state once applied_ covers all that any chunk has brought.
 void record_store::finish_merge_if_complete() {
   if (!applied_.covers(ahead_union_)) return;
   slot_contexts_.clear();

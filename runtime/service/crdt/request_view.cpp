@@ -1,3 +1,15 @@
+// The first half of this file serves the handler's reads, which see the buffered writes first and
+// the stored records second. The second half, from changes() on, turns the buffered writes into the
+// changes of a log entry.
+//
+// A stored record has one of three forms, and resolve() makes one value of each:
+// - single: the only version, as it is.
+// - siblings: concurrent versions. The newest wins, unless the service has a merge function.
+// - cells: parts that merge independently. They are either the record's fields (crdt_codec.hpp), or
+//   one value with its increments and renewals (single_value_record.hpp).
+//
+// The *base* of a write is the version that its handler read. It later shows which writes were
+// lost.
 #include "runtime/service/crdt/request_view.hpp"
 
 #include <understudy/service.hpp>
@@ -30,7 +42,10 @@ std::string encode_overwrite_delta(std::string_view value, bool is_put, const ce
                                    const cell_map::tag_resolver& dot_of) {
   auto resets = current.make_reset_delta(dot_of);
   // The empty id sorts first, and the changes must stay sorted.
-  if (is_put) resets.changes.insert(resets.changes.begin(), cell_change{{}, true, {}, value});
+  if (is_put) {
+    const cell_change whole_record{.id = {}, .resets = true, .value = value};
+    resets.changes.insert(resets.changes.begin(), whole_record);
+  }
   std::string bytes;
   resets.encode(bytes);
   return bytes;
@@ -66,7 +81,8 @@ request_view::resolved_record request_view::resolve_cells(std::string_view key) 
 
   // The record is either assembled from its fields, or is one value with increments and renewals.
   if (plan->uses_cells)
-    return {aligned_copy(materialize(*plan, records_.cells_of(key))), {{}, true}};
+    return {aligned_copy(materialize(*plan, records_.cells_of(key))),
+            {.id = {}, .saw_all_siblings = true}};
   const single_value_record record{*plan, records_, key, now_ms()};
   if (record.is_deleted()) return {std::nullopt, {}};
   if (const auto stored = record.view()) return {*stored, {record.version_id()}};
@@ -85,7 +101,7 @@ request_view::resolved_record request_view::resolve_siblings(std::string_view ke
   const auto record_cells = records_.cells_of(key);
   std::vector<std::string_view> values;
   for (const auto& each : record_cells.items().front().siblings) values.push_back(each.value);
-  return {aligned_copy(plan->custom_merge(values)), {found.id, true}};
+  return {aligned_copy(plan->custom_merge(values)), {.id = found.id, .saw_all_siblings = true}};
 }
 
 record_bytes request_view::get(std::string_view key) {
@@ -96,7 +112,8 @@ record_bytes request_view::get(std::string_view key) {
   }
   if (write_set_.is_cleared()) return std::nullopt;
 
-  // The base of a plain record can be looked up later. For any other, remember what was read.
+  // A later write must name the version that was read. For a record with one version, make_change()
+  // can look that up. For any other record, it depends on how the read was resolved, so note it.
   auto found = records_.get(key);
   if (found.form == record_form::single) return std::move(found.value);
   auto resolved = resolve(key, std::move(found));
@@ -112,7 +129,8 @@ std::vector<record_bytes> request_view::siblings(std::string_view key) {
 
   // A write that follows is based on all siblings, so none of them counts as lost.
   const auto found = records_.siblings_of(key);
-  read_bases_.insert_or_assign(std::string{key}, read_base{found.front().id, true});
+  read_bases_.insert_or_assign(std::string{key},
+                               read_base{.id = found.front().id, .saw_all_siblings = true});
   std::vector<record_bytes> siblings;
   for (const auto& each : found) siblings.push_back(aligned_copy(each.value));
   return siblings;
@@ -156,6 +174,8 @@ std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget,
 }
 
 /// Calls `visit` with a stored record, unless the record has expired and must not be erased yet.
+/// The expiry sweep erases what a scan shows it. A peer may meanwhile have renewed or incremented
+/// the record, so the scan hides the record until such writes would have arrived.
 void request_view::visit_stored(std::string_view key, record_store::winner found,
                                 const record_callback& visit) const {
   const bool has_cells = found.form == record_form::cells;
@@ -260,6 +280,8 @@ dot request_view::base_of_blind_write(std::string_view key,
   return single_value_record{*plan, records_, key, now_ms()}.version_id();
 }
 
+/// Turns a buffered write into a change of a log entry. The three cases are in the order below: a
+/// delta that the merge rules compute, a plain put or erase, and a delta that replaces all cells.
 change request_view::make_change(const request_changes::value_type& buffered,
                                  const dot& entry_id) const {
   // Merge rules may turn the write into operations on the record's cells.
@@ -302,7 +324,7 @@ std::optional<std::string> request_view::make_delta(const request_changes::value
         buffered.value, entry_id.origin);
   }
 
-  // A record of cells always does: the difference between what the handler read and wrote.
+  // A record of cells always needs a delta: the difference between what the handler read and wrote.
   const auto before = is_update ? resolve(buffered.key) : resolved_record{std::nullopt, {}};
   record_write write{entry_id.origin, std::nullopt, std::nullopt, buffered.overwrites};
   if (before.value) write.before = *before.value;

@@ -1,3 +1,5 @@
+// The file has three parts: the table of writers with its garbage collection, reading the three
+// layouts of a record, and writing them. Each write chooses the smallest layout that fits.
 #include "runtime/service/crdt/sibling_store.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -79,13 +81,16 @@ std::optional<std::size_t> sibling_store::intern_origin(origin_id origin, std::s
   return index;
 }
 
-/// Two snapshot scans may run concurrently. Any chunk that starts at scanned_to_ advances the
-/// garbage collection of writers, regardless of the scan that the chunk belongs to.
+/// Starts the scan of one snapshot chunk. A chunk at slot 0 restarts the garbage collection.
+///
+/// Two snapshots may be written at the same time. The collection only needs every slot to be
+/// scanned once, so any chunk that starts at scanned_to_ advances it, whichever snapshot it belongs
+/// to.
 void sibling_store::begin_chunk(std::uint32_t first_slot) {
   if (first_slot != 0) return;
   scanned_to_ = 0;
 
-  // Mark: the scan sets the flag again for each writer that it finds in a record.
+  // Clear all marks. The scan marks each writer again that it finds in a record.
   for (auto& each : writers_) each.referenced = false;
 }
 

@@ -1,3 +1,16 @@
+// The constructor resolves the record once, and the other functions use its result:
+//
+// 1. load_versions() decodes the renewals, and gives each version of the value its deadline.
+// 2. choose_winner() drops the versions of earlier records, and picks the newest of the others.
+// 3. drop_ended_contributions() drops the increments of earlier records.
+//
+// Why earlier records matter: a counter reaches 5 and expires at 10:00, but is not erased yet. At
+// 10:05, a client increments the same key and sets a new expiry time. The result must be 1, not 6.
+// The new record is known to be alive at 10:05, so all that expired before then has *ended*.
+//
+// A *deadline* is an expiry time in which the maximum, instead of 0, means never, so that deadlines
+// compare in the natural way. A *contribution* is the sum of one writer's increments. A write is
+// *stable* once every replica has applied it.
 #include "runtime/service/crdt/single_value_record.hpp"
 
 #include <understudy/record.hpp>
@@ -13,7 +26,7 @@
 namespace understudy::crdt {
 namespace {
 
-// A deadline is an expiry time in which the maximum, instead of 0, means never.
+/// The deadline of a record that does not expire.
 constexpr std::int64_t never = std::numeric_limits<std::int64_t>::max();
 /// Bounds the memory that expired counters occupy while a node is unreachable.
 constexpr std::int64_t await_peers_ms_max = 60 * 60 * 1000;
@@ -43,6 +56,7 @@ std::string with_deadline(const merge_plan& plan, std::string_view record,
   return to_bytes(builder);
 }
 
+/// Returns true if the serialized records `before` and `after` are equal, except for their expiry.
 bool differ_only_in_expiry(const merge_plan& plan, std::string_view before,
                            std::string_view after) {
   if (!plan.expiry_field) return false;
@@ -75,21 +89,26 @@ single_value_record::single_value_record(const merge_plan& plan, const record_st
                   cells_.items().front().contributions.empty()),
       deadline_ms_(std::numeric_limits<std::int64_t>::min()),
       alive_at_ms_(never) {
+  // The deadline starts at the minimum and only rises. `alive_at_ms_` only falls.
   load_versions();
   choose_winner();
 
-  // A record that was only ever incremented lives as long as its longest-lived contribution.
+  // A record that was only ever incremented has no version to take the deadline from. It lives as
+  // long as its longest-lived contribution.
   if (!winner_ && renewals_.empty())
     for (const auto& each : cells_.items())
       for (const auto& contributed : each.contributions)
         deadline_ms_ = std::max(deadline_ms_, to_deadline(contributed.expires_at_ms));
 
   if (!is_expired()) drop_ended_contributions();
+
+  // A delete removes the versions and the increments, but not a renewal that it had not seen.
   is_deleted_ =
       !winner_ && !renewals_.empty() && std::ranges::none_of(cells_.items(), has_contributions);
 }
 
-/// Returns true if data with this deadline belongs to an earlier record with the same key.
+/// Returns true if data with this deadline belongs to an earlier record with the same key: it has
+/// expired, and did so before the current record was known to be alive.
 bool single_value_record::has_ended(std::int64_t deadline_ms) const {
   return deadline_ms <= now_ms_ && deadline_ms < alive_at_ms_;
 }
@@ -103,12 +122,15 @@ void single_value_record::load_versions() {
 
   for (const auto& each : values->siblings) {
     const auto writer = records_.info_of(each.tag);
-    // A renewal overrides the version's own expiry time. Of concurrent
-    // renewals, the latest time wins.
+
+    // A renewal that names this version overrides its expiry time. Of several such renewals, which
+    // are concurrent, the latest time wins.
     std::optional<std::int64_t> deadline_ms;
     for (const auto& renewed : renewals_)
       if (std::ranges::count(renewed.versions, writer.id) > 0)
         deadline_ms = std::max(deadline_ms.value_or(renewed.deadline_ms), renewed.deadline_ms);
+    // Without a renewal, the version's own time applies. Reading it needs aligned bytes, and a copy
+    // into a string provides them.
     if (!deadline_ms)
       deadline_ms = is_aligned_ ? deadline_of(plan_, each.value)
                                 : deadline_of(plan_, std::string{each.value});
@@ -119,7 +141,8 @@ void single_value_record::load_versions() {
 /// Sets winner_, deadline_ms_ and alive_at_ms_. If all versions and renewals have expired, the
 /// newest version wins, and the record has expired.
 void single_value_record::choose_winner() {
-  // Find out whether any part is unexpired, and since when the current record is known to exist.
+  // First find out whether any part is unexpired, and the earliest time at which such a part shows
+  // the record to be alive. A renewal states that time. A version proves only its own deadline.
   bool is_alive = false;
   const auto count_if_alive = [&](std::int64_t deadline_ms, std::int64_t alive_at_ms) {
     if (deadline_ms <= now_ms_) return;
@@ -132,7 +155,8 @@ void single_value_record::choose_winner() {
     deadline_ms_ = std::max(deadline_ms_, each.deadline_ms);
   }
 
-  // Versions that expired before then belong to an earlier record. The newest other one wins.
+  // If a part is unexpired, the versions that expired before that time belong to an earlier record.
+  // Among the others, the last write wins.
   if (is_alive)
     std::erase_if(versions_, [&](const auto& each) { return has_ended(each.deadline_ms); });
   if (versions_.empty()) return;
@@ -142,7 +166,8 @@ void single_value_record::choose_winner() {
   deadline_ms_ = std::max(deadline_ms_, winner_->deadline_ms);
 }
 
-/// Removes the increments of earlier records. encode_edit() later cancels them on all replicas.
+/// Moves the increments of earlier records from cells_ to ended_. This hides them only from this
+/// read. The next encode_edit() cancels them on all replicas.
 void single_value_record::drop_ended_contributions() {
   for (auto& each : cells_.items())
     std::erase_if(each.contributions, [&](const contribution& contributed) {
@@ -159,6 +184,7 @@ std::optional<std::string_view> single_value_record::view() const {
 }
 
 std::string single_value_record::read() const {
+  // A deleted record reads as empty and expired, so that the expiry sweep erases its renewals.
   if (is_deleted_) {
     small_message_builder empty;
     auto root = empty.initRoot<capnp::DynamicStruct>(plan_.type);
@@ -189,7 +215,8 @@ bool single_value_record::is_awaiting_increments() const {
   const bool has_waited_enough = deadline_ms_ <= now_ms_ - await_peers_ms_max;
   if (has_waited_enough) return false;
 
-  // A replica that lacks a renewal increments without its expiry time, if the value is a number.
+  // Wait until every replica has the renewals. A replica that lacks one does not know the expiry
+  // time, and its increments would never expire. Only a value that is a number can be incremented.
   const auto is_stable = [&](const sibling& each) { return records_.info_of(each.tag).is_stable; };
   return !std::ranges::all_of(renewals->siblings, is_stable) && holds_numbers(plan_, read());
 }
@@ -201,28 +228,42 @@ bool single_value_record::is_awaiting_renewals(std::span<const peer_horizon> pee
   auto created_ms = never;
   for (const auto& each : versions_) created_ms = std::min(created_ms, each.timestamp.ms());
   for (const auto& each : renewals_) created_ms = std::min(created_ms, each.alive_at_ms);
-  // An increment has no timestamp, but all peers have a stable one.
+  // An increment has no timestamp. But a stable increment has reached every peer, so any peer may
+  // have had the record, which the time 0 expresses.
   for (const auto& each : cells_.items())
     for (const auto& contributed : each.contributions)
       if (records_.info_of(contributed.tag).is_stable) created_ms = 0;
 
-  // A peer may have renewed the record if it had it, and has not been heard
-  // since before the expiry.
+  // A peer may have renewed the record if two things hold: this replica may lack renewals that the
+  // peer made before the expiry, and the record is old enough to have reached the peer.
   return std::ranges::any_of(peers, [&](const peer_horizon& peer) {
     return peer.synchronized_ms < deadline_ms_ && created_ms <= peer.shared_until_ms;
   });
 }
 
+/// An increment or a renewal merges with concurrent writes, whereas a new version competes with
+/// them. The edit therefore becomes a delta whenever possible:
+///
+/// | the edit changes           | the delta holds                                  |
+/// |----------------------------|--------------------------------------------------|
+/// | counters                   | increments                                       |
+/// | the expiry time            | a renewal                                        |
+/// | counters and expiry time   | both                                             |
+/// | anything else              | no delta: the caller stores a new version        |
+///
+/// If the edit starts a new record, the delta also resets what is left of the old one.
 std::optional<std::string> single_value_record::encode_edit(std::string_view after,
                                                             origin_id origin) const {
-  // An edit of an expired record that sets another expiry time is the first write of a new record.
+  // 1. Does the edit start a new record? It does if there is none, or if it gives an expired record
+  // another expiry time. A new record starts without an expiry time.
   const auto deadline_ms = deadline_of(plan_, after);
   const bool exists = !cells_.items().empty();
   const bool starts_record =
       !exists || is_deleted_ || (is_expired() && deadline_ms != deadline_ms_);
   const bool changes_expiry = deadline_ms != (starts_record ? never : deadline_ms_);
 
-  // Try to express the edit as increments, as a renewal, or as both.
+  // 2. Can the edit be expressed as increments, as a renewal, or as both? An edit of counters that
+  // adds 0 to each and changes the expiry time is only a renewal.
   std::optional<std::string> before;
   if (!starts_record) before = read();
   const auto dot_of = records_.tag_resolver();
@@ -234,11 +275,13 @@ std::optional<std::string> single_value_record::encode_edit(std::string_view aft
                                                  : differ_only_in_expiry(plan_, *before, after));
   if (!increments && !only_renews) return std::nullopt;
 
-  // A new record replaces all remains of the old one. In any case, cancel the ended increments.
+  // 3. Remove the remains of earlier records: all cells if a new record starts, and in any case the
+  // increments that have ended.
   auto delta = exists && starts_record ? cells_.make_reset_delta(dot_of) : cell_delta{};
   for (const auto& each : ended_)
     delta.change_for(each.cell_id).observed_totals.push_back(each.observed);
 
+  // 4. Add the increments. Each carries the expiry time, in case it survives a concurrent delete.
   if (!only_renews) {
     for (auto& each : *increments) {
       // Increments of 0 are kept only if there is no other, because they make the record exist.
@@ -251,10 +294,11 @@ std::optional<std::string> single_value_record::encode_edit(std::string_view aft
     }
   }
 
+  // 5. Add the renewal, which replaces the renewals that this replica has seen.
   std::string renewed;  // The delta points into these bytes until it is encoded.
   if (only_renews || changes_expiry) {
     renewed = make_renewal(deadline_ms, starts_record);
-    delta.change_for(renewal_cell_id) = {renewal_cell_id, true, {}, renewed};
+    delta.change_for(renewal_cell_id) = {.id = renewal_cell_id, .resets = true, .value = renewed};
   }
 
   std::string bytes;
@@ -262,8 +306,8 @@ std::optional<std::string> single_value_record::encode_edit(std::string_view aft
   return bytes;
 }
 
-/// Returns an encoded renewal of all current versions. Any of them can become the winner if a
-/// concurrent delete has seen only the others.
+/// Returns an encoded renewal that names all current versions, not only the winner. A concurrent
+/// delete may have seen only the winner, and one of the other versions then takes its place.
 std::string single_value_record::make_renewal(std::int64_t deadline_ms, bool starts_record) const {
   if (starts_record) return encode_renewal({deadline_ms, now_ms_});
   renewal renewed{deadline_ms, std::min(now_ms_, alive_at_ms_)};

@@ -1,3 +1,6 @@
+// A vector is a shared base plus its own delta. The delta is sorted by origin, and holds only the
+// origins for which the vector is ahead of the base. Each operation therefore has a fast case, in
+// which both vectors have the same base and only the deltas matter, and a general case.
 #include "runtime/service/crdt/version_vector.hpp"
 
 #include "runtime/service/crdt/varint.hpp"

@@ -15,9 +15,11 @@ struct candidate {
   auto sort_key() const { return std::tie(writer.node, contributed->generation, writer.id.origin); }
 };
 
-/// Compacts the contributions of one node, which are sorted oldest first. Only the newest
-/// contribution may be unstable. Otherwise two replicas that disagree about stability could move
-/// one contribution into two different receivers.
+/// Compacts the contributions of one node, which are sorted oldest first.
+///
+/// An unstable newest contribution is left out. If an older one is unstable, nothing is compacted.
+/// Two replicas may disagree about which contributions are stable, and if they could skip one, they
+/// might move the same contribution into two different receivers, where it would count twice.
 void compact_node(std::span<const candidate> of_node, cell_change& change) {
   const auto is_stable = [](const candidate& each) { return each.writer.is_stable; };
   if (!is_stable(of_node.back())) of_node = of_node.first(of_node.size() - 1);

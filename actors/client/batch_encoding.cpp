@@ -70,7 +70,9 @@ frame encode_batch(const envelope& head, const pending_batch& batch, const batch
       request.setTemporaryKeySeconds(options.temporary_key_seconds);
       request.setIfMatch(options.if_match);
 
-      // The retry may take the whole timeout to reach the leader.
+      // For the retry of an earlier call, the leader needs an upper bound of that call's age, to
+      // check that it still remembers the idempotency key. This batch may take its whole timeout to
+      // arrive.
       if (options.retry_age_ms != 0)
         request.setRetryAgeMillis(static_cast<std::uint32_t>(
             std::min<std::int64_t>(options.retry_age_ms + header.timeout.count(), UINT32_MAX)));
@@ -103,8 +105,10 @@ frame reencode_batch(const pending_batch& batch, request_sequence first_open,
                                                                     : timestamp);
     encode_route(out, batch.route);
 
-    // A request is overtaken if one of its followers already has an outcome (ordered_calls.hpp).
-    // Going backwards, `next_ended` is the nearest later request with an outcome.
+    // An ordered call names how many later calls, its *followers*, must not run before it
+    // (ordered_calls.hpp). If one of them already has an outcome, mark the call as overtaken, so
+    // that the leader does not run it now. The loop goes backwards, and `next_ended` is the nearest
+    // later request with an outcome.
     auto requests = out.initRequests(static_cast<unsigned>(pending.size()));
     auto next_ended = batch.end();
     for (auto i = requests.size(); i-- > 0;) {

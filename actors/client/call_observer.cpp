@@ -20,7 +20,8 @@ std::string_view outcome_for_client(const execute_request& request, const call_o
   return "unknown";
 }
 
-/// Takes the names from the metrics, so that a client cannot invent any.
+/// Returns the span of a call, without its times. The name of the method comes from the metrics,
+/// which know only the registered types, so that a client cannot invent names.
 span make_call_span(const node_context& node, const std::string& service,
                     const execute_request& request, const trace_context& own,
                     const trace_context& parent, std::string_view outcome) {
@@ -59,15 +60,18 @@ std::optional<observed_call> observe_call(const node_context& node, const std::s
   auto on_outcome = [&node, &service, request, own, parent, start_ns,
                      started_at = node.ports.clock->now()](call_outcome result) {
     const auto outcome = outcome_for_client(request, result);
-    const request_sample sample{node.telemetry->series_of_type(service, *request.counted_as),
-                                result_of(result.kind, result.reason),
-                                node.ports.clock->now() - started_at, 1, outcome == "accepted"};
+    const request_sample sample{
+        .series = node.telemetry->series_of_type(service, *request.counted_as),
+        .result = result_of(result.kind, result.reason),
+        .latency = node.ports.clock->now() - started_at,
+        .is_open = outcome == "accepted"};
     // The request_meter skips such a request, since it cannot see whether the reply is `accepted`.
     if (request.has_late_reply) node.telemetry->record({&sample, 1});
     if (own) {
       auto made = make_call_span(node, service, request, own, parent, outcome);
       made.start_ns = start_ns;
-      // The simulator can kill a process in the middle of the handler that has made the call.
+      // The latency can be negative in a simulation, which may kill a process in the middle of the
+      // handler that has made the call.
       made.end_ns = start_ns + std::max(sample.latency, duration{}).count();
       node.entity_host->tracer()->report(made);
     }

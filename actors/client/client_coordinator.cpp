@@ -41,7 +41,8 @@ write_route client_coordinator::choose_route(std::size_t bytes) const {
   return {routing_->executor, routing_->client_coordinates && bytes <= fanout_bytes_max};
 }
 
-/// The local coordinator gets every batch, because it probes the replicas while requests flow.
+/// The coordinator on this node gets every batch, even one for another executor. It probes the
+/// replicas only while it sees requests.
 errc client_coordinator::send(const write_route& route, const frame& batch) const {
   const auto& node = channel_.node();
   auto result = node.send(node.id, batch);
@@ -56,10 +57,10 @@ errc client_coordinator::send(const write_route& route, const frame& batch) cons
 
 void client_coordinator::hold(const frame& replies, message::ReplyBatch::Reader header) {
   if (header.getReplies().size() == 0) return;
-  held_.push_back({replies,
-                   {header.getReplies()[0].getSequence()},
-                   {{header.getEntryOrigin()}, header.getEntryNumber()},
-                   header.getAcksRequired()});
+  held_.push_back({.replies = replies,
+                   .first = {header.getReplies()[0].getSequence()},
+                   .entry = {{header.getEntryOrigin()}, header.getEntryNumber()},
+                   .acks_required = header.getAcksRequired()});
 }
 
 void client_coordinator::record_ack(message::WriteAck::Reader ack, const sender& from) {

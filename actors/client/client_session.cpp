@@ -12,7 +12,7 @@ void client_session::open() {
   if (nonce_ == 0) nonce_ = channel_.node().ports.random->next() | 1;
   if (sessionless_id_.is_none()) sessionless_id_ = {nonce_};
   channel_.send_control<message::OpenSession>(
-      channel_.node().id, [this](auto request) { request.setNonce(nonce_); }, 4);
+      channel_.node().id, [this](auto request) { request.setNonce(nonce_); }, /*words_hint=*/4);
 }
 
 bool client_session::on_opened(message::SessionOpened::Reader reply) {

@@ -1,3 +1,10 @@
+// submit_all() divides the requests of each execute_batch into groups that can share a batch, and
+// submit() passes each group to the partitioned_client. The callbacks wait in `handlers_` until
+// on_outcome() runs them.
+//
+// Calls that must keep their order take a detour through `ordered_`, which returns them to
+// submit_all() when it is their turn. Each then names its *followers*, the number of later calls of
+// the same actor in its batch.
 #include "actors/client/gateway.hpp"
 
 #include "actors/client/call_observer.hpp"
@@ -104,7 +111,7 @@ class gateway final : public node_actor {
   /// Returns true if `request` cannot join `group`, the requests that will form the next batch.
   static bool starts_new_batch(const std::vector<const execute_request*>& group,
                                const execute_request& request) {
-    // Ordered calls must stay with their followers.
+    // A series of ordered calls must stay in one batch. It starts a new one, and is never split.
     if (group.empty() || group.back()->flow.followers > 0) return false;
     const bool is_large = body_of(request).targetSize().wordCount > gateway_shared_words_max;
     return is_large || request.flow.followers > 0 ||
@@ -138,6 +145,7 @@ class gateway final : public node_actor {
       words += 16 + body_of(*each).targetSize().wordCount;
       if (auto call = observe_call(node(), options_.service, *each))
         observed.emplace(series.size(), std::move(*call));
+      // The client does not count a request with a late reply, because observe_call() does that.
       series.push_back(each->counted_as && !each->has_late_reply
                            ? client_->series_of_type(*each->counted_as)
                            : request_series{});

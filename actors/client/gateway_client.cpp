@@ -47,7 +47,8 @@ void gateway_client::submit(const std::string& name, execute_request request) {
     host_.defer([this, name] { flush(name); });
   }
 
-  // Each actor has a flow of its own, so that one actor's backlog does not hold up another actor.
+  // A *flow* is a queue in the replica's scheduler. Each actor gets its own, so that one actor's
+  // backlog does not hold up another actor.
   request.flow.flow =
       static_cast<std::uint32_t>(actor_key_of(host_.name()).value ^ host_.key().value);
   waiting.requests.push_back(std::move(request));

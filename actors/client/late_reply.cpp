@@ -79,7 +79,8 @@ late_reply::late_reply(const node_context& node, std::string service, execute_re
   if (cancels_) {
     invoke.setResume(resumed_);
     invoke.setCancels(true);
-    // A cancellation is idempotent, and the key may be that of the original call.
+    // A cancellation needs no idempotency key, because repeating it is harmless. The key may also
+    // be that of the original call, and would make the cancellation look like a duplicate.
     call.options.idempotency_key = 0;
   } else if (!resumed_.empty()) {
     // Resuming only reads the record of the reply.
@@ -99,7 +100,8 @@ late_reply::late_reply(const node_context& node, std::string service, execute_re
 
 call_outcome late_reply::unwrap(call_outcome result) const {
   if (result.kind == outcome_kind::done) return outcome_of_late_reply(result.reply, result.index);
-  // A failure to read says nothing about the resumed request.
+  // If the read of a resumed request has failed, that request is still open as far as anybody
+  // knows.
   return resumed_.empty() || cancels_ ? std::move(result) : call_outcome::accepted(resumed_);
 }
 

@@ -1,3 +1,14 @@
+// Each request has two sequence numbers: the one that the caller knows, and an *inner* one of its
+// partition's service_client. With a single partition they are the same, and most of this file is
+// bypassed.
+//
+// 1. route_and_submit() sorts the requests by partition, and submit_to_partition() sends them.
+// 2. on_partition_outcome() translates the inner number back.
+// 3. report_outcome() *tags* the outcome's log index and session token with the partition, because
+//    they mean nothing in another one.
+//
+// A *scatter* is a request for all partitions. collect_reply() gathers their outcomes, and
+// finish_scatter() merges them into one.
 #include "actors/client/partitioned_client.hpp"
 
 #include "actors/client/gateway.hpp"
@@ -162,11 +173,11 @@ request_sequence partitioned_client::submit(std::size_t count, const fill_functi
   return route_and_submit(count, fill_and_label, route, words_hint, request_options);
 }
 
-/// Only proxies and routers know where a request has gone, so every node gets the message.
+/// The client does not know at which node a request waits, so every node gets the cancellation.
 void partitioned_client::cancel(std::uint64_t caller) const {
   const auto cancellation = make_frame<message::CancelRequests>(
-      {0, {node_->id, key_}, gateway_key(options_.service), {}, true},
-      [caller](message::CancelRequests::Builder out) { out.setCaller(caller); }, 8);
+      {0, {node_->id, key_}, gateway_key(options_.service), {}, /*may_overtake=*/true},
+      [caller](message::CancelRequests::Builder out) { out.setCaller(caller); }, /*words_hint=*/8);
   const auto view = node_->view();
   for (const auto& each : view->nodes) (void)node_->send(each.id, cancellation);
 }
@@ -199,10 +210,11 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
     return first;
   }
 
-  // Sort the requests into one batch per partition. A request for all partitions joins every batch
-  // if it must keep its place in a pipeline, and otherwise only the first (see start_scatter()).
+  // Sort the requests into one batch per partition. A scatter joins every batch if later requests
+  // must not overtake it (`keeps_pipelines`). Otherwise it joins only the first; see
+  // start_scatter().
   std::map<std::uint32_t, std::vector<std::size_t>> batches;  // The positions, by partition.
-  std::size_t copies = 0;
+  std::size_t copies = 0;  // The number of requests in all batches together.
   for (std::size_t i = 0; i < count; ++i) {
     auto placement = route(i);
     if (!placement.error.empty()) {
@@ -234,9 +246,10 @@ request_sequence partitioned_client::submit_unpartitioned(std::size_t count,
                                                           const fill_function& fill,
                                                           std::size_t words_hint,
                                                           submit_options request_options) {
-  request_options.reads.min_vector = untag_for_partition(0, request_options.reads.min_vector);
+  auto& token = request_options.reads.min_vector;
+  token = untag_for_partition(/*partition=*/0, token);
   return get_or_create_partition(0).client->submit(
-      count, fill, proportional_words(words_hint, 1, 1), request_options);
+      count, fill, proportional_words(words_hint, /*part=*/1, /*whole=*/1), request_options);
 }
 
 void partitioned_client::submit_to_partition(std::uint32_t partition,
@@ -318,10 +331,12 @@ void partitioned_client::report_outcome(request_sequence sequence, const outcome
   deliver(sequence, tagged);
 }
 
-/// Rejects the request and returns false if it is parked.
+/// Prepares the state of a request for all partitions. Rejects the request and returns false if it
+/// is parked, because it has crashed nodes before.
 ///
-/// A request for all partitions runs on the first one alone, as a canary. If its handler crashed on
-/// all partitions at once, it would end every leader before any of them could warn the others.
+/// Unless it must keep its place in a pipeline, the request runs on the first partition alone, as a
+/// *canary*, while `held` keeps a copy for the others. A handler that crashed on all partitions at
+/// once would end every leader before any of them could warn the rest.
 bool partitioned_client::start_scatter(request_sequence sequence,
                                        request_route::merge_function merge,
                                        const std::function<void(message::Request::Builder)>& fill,
@@ -349,6 +364,7 @@ bool partitioned_client::start_scatter(request_sequence sequence,
   return true;
 }
 
+/// Sends a scatter to the remaining partitions, after its canary has succeeded.
 void partitioned_client::submit_to_other_partitions(request_sequence sequence,
                                                     scatter_request& scatter) {
   // The last outcome may come within this loop, and destroys `scatter`.
@@ -392,6 +408,7 @@ void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t p
   scatter.code = result.code();
 }
 
+/// Merges the replies of a scatter, or reports its worst failure.
 void partitioned_client::finish_scatter(request_sequence sequence, scatter_request scatter) {
   std::string merged;
   if (!scatter.worst_outcome) {
@@ -408,6 +425,7 @@ void partitioned_client::finish_scatter(request_sequence sequence, scatter_reque
 
   outcome combined{.kind = outcome_kind::done, .text = {}, .reply = merged, .age = scatter.age};
   if (scatter.worst_outcome) {
+    // The outcome of a failure carries its error code in `reply`.
     combined = {.kind = *scatter.worst_outcome,
                 .reason = scatter.reason,
                 .text = scatter.text,

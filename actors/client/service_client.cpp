@@ -1,3 +1,15 @@
+// A batch passes through the sections of this file in order. submit() encodes it, and send() makes
+// an *attempt*. on_replies() ends its requests one by one. Meanwhile, tick() and each change of the
+// leader cause further attempts, until the deadline.
+//
+// Most of the special cases serve one promise: a request is reported as rejected only if it will
+// never be executed. An attempt is *in doubt* from its sending until a replica says that it has not
+// executed it. A rejection is *conclusive* if no other attempt is in doubt, and *final* if the
+// replica itself vouches for all attempts.
+//
+// With one leader, a retry is *pinned* to the epoch of the known leader, so that no other leader
+// executes it (attempt_history.hpp). With several writers, the client has a *routing* instead of a
+// leader, and each write names its *executor*, the only replica that may run it.
 #include "actors/client/service_client.hpp"
 
 #include "actors/client/batch_encoding.hpp"
@@ -25,16 +37,17 @@ outcome failure_outcome(outcome_kind kind, message::Reason reason, std::string t
   return {.kind = kind, .reason = reason, .text = std::move(text), .reply = {}};
 }
 
-/// Returns true if `batch` must not be sent, because its sender may have lost the right to it. Only
-/// the frontend knows which right a request needs, so the sender has to repeat the request. A write
-/// that is in doubt continues, because it may have been executed before the withdrawal.
+/// Returns true if `batch` must not be sent, because some user's rights were withdrawn after its
+/// submission. Only the frontend can check the rights again, so the sender has to repeat the
+/// request. A write that is in doubt continues, because it may already have been executed, and so
+/// cannot be rejected.
 bool needs_new_authorization(const node_context& node, const pending_batch& batch) {
   const bool has_lost_rights = batch.withdrawal_count != node.access.users->withdrawal_count();
   return has_lost_rights && (batch.read_only || !batch.attempts.any_in_doubt());
 }
 
-/// Returns true if `batch` may have failed for `reason` only because of its own levels or session
-/// token. Such a failure says nothing about the requests of other clients.
+/// Returns true if `batch` asks for more than the service's defaults: another consistency level, or
+/// data as new as its session token. It may then fail while the service is healthy.
 bool has_own_demands(const pending_batch& batch, message::Reason reason) {
   opened_frame opened{batch.encoded};
   const auto header = opened.body<message::SubmitBatch>();
@@ -45,8 +58,9 @@ bool has_own_demands(const pending_batch& batch, message::Reason reason) {
   return has_own_level || (reason == message::Reason::UNREACHABLE && has_token);
 }
 
-/// Passes the outcome of a request of `batch` to the node's request_failures. Only writes decide
-/// whether a group serves, because reads still succeed on a disk that hangs.
+/// Tells the node's status about the outcome of a request, so that the status can report a group of
+/// replicas that does not serve. Only writes decide that, because reads still succeed on a disk
+/// that hangs.
 void report_outcome(const node_context& node, const std::string& group, const pending_batch& batch,
                     const outcome& result) {
   using message::Reason;
@@ -60,7 +74,8 @@ void report_outcome(const node_context& node, const std::string& group, const pe
   // Any answer to a write, even a rejection, shows that the group serves.
   if (!is_silent && !batch.read_only) node.observed->failures.record_response(group);
 
-  // The metadata group, a restore and a freeze have findings of their own.
+  // Only silence and a lack of room count as failures here. The status has separate findings for
+  // other causes, such as a restore, and for the metadata group.
   if (!(is_silent || lacks_room) || group == metadata_group_name) return;
   const auto now = node.ports.clock->now();
   node.observed->failures.record_failure(group, result.text, lacks_room, now);
@@ -168,8 +183,8 @@ request_sequence service_client::submit(
     return reject_all(message::Reason::OVERLOADED, "too many requests wait for an outcome");
   }
 
-  // Only a batch that may write needs a session, which deduplicates its retries. A multi-writer
-  // service allows writes at every read level.
+  // Only a batch that may write needs a session, which deduplicates its retries. With one leader, a
+  // weak read level forbids writes. With several writers, only the option `read_only` does.
   pending_batch batch{first, count};
   batch.withdrawal_count = channel_.node().access.users->withdrawal_count();
   batch.needs_session =
@@ -210,8 +225,9 @@ void service_client::send(pending_batch& batch) {
   batch.attempts.record_send(now, transmit(batch) == errc::none);
 }
 
+/// Brings the batch's frame up to date, and sends it.
 errc service_client::transmit(pending_batch& batch) {
-  // With several writers, no replica executes a write that names none.
+  // With several writers, a write must name its executor, and none is known now.
   const auto route = choose_route(batch, batch.encoded.size());
   if (coordinator_.routing() && !batch.read_only && route.executor.is_none())
     return errc::unreachable;
@@ -248,7 +264,7 @@ void service_client::rebuild_frame(pending_batch& batch) {
 /// loses its subscribers when it restarts.
 void service_client::watch_leader() {
   channel_.send_control<message::WatchLeader>(
-      channel_.node().id, [](auto) {}, 4);
+      channel_.node().id, [](auto) {}, /*words_hint=*/4);
 }
 
 void service_client::on_leader_changed(message::LeaderChanged::Reader notice, epoch leader_epoch) {
@@ -289,7 +305,8 @@ void service_client::on_routing_changed() {
   for (std::size_t i = 0; i < batches_.size(); ++i) {
     auto& batch = batches_[i];
     if (batch.read_only_by_level) {
-      // The batch was submitted before the client knew the replication pattern.
+      // The batch was submitted before the client knew that the service has several writers. It was
+      // taken for a read because of its level, but may write after all, and so needs a session.
       batch.read_only_by_level = false;
       batch.read_only = false;
       batch.needs_session = true;
@@ -298,9 +315,10 @@ void service_client::on_routing_changed() {
     }
     if (batch.read_only) continue;
 
-    // A write is never retried at another replica, so it ends with the replica that it names.
+    // A write is never retried at another replica, so its outcome is unknown if its executor has
+    // stopped. A write without an executor cannot have run, and starts afresh.
     if (batch.route.executor.is_none())
-      batch.attempts.restart();  // No replica executes a write that names no replica.
+      batch.attempts.restart();
     else if (batch.attempts.any_in_doubt() && !coordinator_.is_running(batch.route.executor))
       complete_remaining(batch, failure_outcome(outcome_kind::unknown, message::Reason::UNREACHABLE,
                                                 replica_lost_text));
@@ -343,6 +361,8 @@ void service_client::restart_in_current_session(pending_batch& batch) {
 
 // -- Replies and outcomes
 
+/// Handles a ReplyBatch. Its replies count at once, unless this client must first collect the
+/// acknowledgements of a write quorum.
 void service_client::on_reply_frame(const frame& replies, const sender& from) {
   opened_frame opened{replies};
   const auto header = opened.body<message::ReplyBatch>();
@@ -383,7 +403,8 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
   pending_batch* expired = nullptr;
   std::size_t final_expiries = 0;
   for (auto reply : replies.getReplies()) {
-    // A refusal is a response even if it is late, is inconclusive, or concerns a read.
+    // A replica that refuses a request for lack of room is overloaded, but alive. Record that even
+    // if the reply is ignored below.
     if (is_admission_refusal(reply.getReason()))
       channel_.node().observed->failures.record_response(group_);
 
@@ -416,11 +437,13 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
     }
   }
 
-  // Only a redirect by the local replica certainly refers to the newest attempt and arrives once.
+  // A redirect ends the doubt about one attempt. A remote replica's redirect does not count,
+  // because it may be a duplicate, or refer to an older attempt.
   const bool is_from_local_replica = from.node == channel_.node().id;
   if (redirected != nullptr && is_from_local_replica) redirected->attempts.record_redirect();
 
-  // A final expiry moves a batch only once the batch's executed requests have their replies.
+  // If the expiries are final, the replica may have executed other requests of the batch before the
+  // session expired. Wait for their replies, or the new session would execute them again.
   if (expired != nullptr && (final_expiries == 0 || final_expiries == expired->pending_count()))
     on_session_expired(*expired, final_expiries > 0 || rejection_is_conclusive(*expired));
   batches_.drop_completed();
@@ -437,7 +460,8 @@ void service_client::on_rejection(pending_batch& batch, message::ReplyBatch::Rea
   if (is_certain) {
     complete(batch, request, reply_outcome(outcome_kind::rejected, replies, reply));
   } else if (reply.getReason() == message::Reason::PARKED) {
-    // The crashed node will never settle its attempt, and a timeout would hide the cause.
+    // The request is parked because an earlier attempt has crashed a node. That node will never
+    // reply, so the outcome stays unknown. Report it now, because a timeout would hide the cause.
     complete(batch, request, reply_outcome(outcome_kind::unknown, replies, reply));
   }
 }
@@ -502,10 +526,13 @@ void service_client::tick() {
   if (!session_.is_open() || !batches_.empty()) schedule_tick();
 }
 
+/// Does what is due for one batch at a tick. The first case that applies decides: the batch times
+/// out, it is rejected because the service is unavailable, it keeps waiting, or it is sent again.
 void service_client::retry_or_give_up(pending_batch& batch, time_point now) {
   schedule_early_timeout(batch);
 
-  // A batch with a long timeout of its own must not make the session keep too many replies.
+  // The session keeps all replies after this batch's until the batch has ended. A batch with an
+  // unusually long timeout therefore gives up early if very many requests have followed it.
   const bool has_outlasted_usual_timeout =
       batch.timeout > options_.timeout && now >= batch.deadline - batch.timeout + options_.timeout;
   const bool is_overtaken = has_outlasted_usual_timeout &&

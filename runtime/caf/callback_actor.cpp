@@ -93,7 +93,8 @@ caf::actor keep_exception_text(caf::actor unstarted) {
 }
 
 caf::error make_error(call_error kind, std::string text, std::string code) {
-  return with_context(kind, caf::make_message(std::move(text), std::move(code), false));
+  return with_context(kind,
+                      caf::make_message(std::move(text), std::move(code), /*is_temporary=*/false));
 }
 
 caf::error error_of_outcome(const call_outcome& ended) {
@@ -110,16 +111,16 @@ call_outcome outcome_of_error(caf::actor_system& system, const caf::error& error
             "the actor has failed before replying; the log of its node has the cause"};
 
   // Only our own errors have a text, a code and the flag for a temporary rejection.
-  const auto is_like = [&](const caf::error& other) {
+  const auto has_category_of = [&](const caf::error& other) {
     return error.category() == other.category();
   };
   const auto& context = error.context();
-  const bool has_parts =
-      is_like(call_error::unknown) && context.match_elements<std::string, std::string, bool>();
+  const bool has_parts = has_category_of(call_error::unknown) &&
+                         context.match_elements<std::string, std::string, bool>();
   auto text = has_parts ? context.get_as<std::string>(0) : exit_reason_text(system, error);
   // CAF's own errors, such as a timeout or the actor's end, do not say whether the handler has run.
-  if (error == call_error::unknown || is_like(caf::sec::runtime_error) ||
-      is_like(caf::exit_reason::kill))
+  if (error == call_error::unknown || has_category_of(caf::sec::runtime_error) ||
+      has_category_of(caf::exit_reason::kill))
     return {outcome_kind::unknown, message::Reason::NONE, std::move(text)};
 
   // Any other error is the application's way to reject the request.

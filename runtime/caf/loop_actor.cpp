@@ -1,3 +1,7 @@
+// CAF schedules a woken actor on the *unit* (actor_loop) that is passed to launch() or enqueue().
+// This file substitutes another unit. For an ordinary loop_actor, that is the event loop. For one
+// that runs in slices, it is a temporary slice_unit, which puts the actor into a slice_queue. The
+// loop runs that queue for one *slice* of time, polls the sockets, and then runs it again.
 #include "runtime/caf/loop_actor.hpp"
 
 #include "runtime/caf/call_on_loop.hpp"
@@ -27,7 +31,8 @@ class slice_queue {
  public:
   /// Schedules `actor`, from any thread.
   static void push(actor_loop& loop, caf::strong_actor_ptr actor) {
-    // Only the loop's thread may use the queue. Another thread passes the actor on to that thread.
+    // Only the loop's thread may use the queue. Another thread passes the actor on to that thread,
+    // which thereby also learns that it is the loop's.
     thread_local const actor_loop* loop_of_this_thread = nullptr;
     if (loop_of_this_thread != &loop)
       return call_on_loop(loop, [&loop, actor] {
@@ -49,6 +54,7 @@ class slice_queue {
  private:
   /// Long enough that a poll costs less than 1 % of it, and shorter than a round trip on a LAN.
   static constexpr std::chrono::microseconds slice_length{100};
+  /// The queue whose slice is running on this thread, or null.
   static inline thread_local slice_queue* running = nullptr;
 
   static void run_later(actor_loop& loop, std::shared_ptr<slice_queue> queue) {
@@ -59,6 +65,7 @@ class slice_queue {
     });
   }
 
+  /// Runs the ready actors in turn, until none is left or the slice is over.
   void run_slice(actor_loop& loop) {
     running = this;
 #if !UNDERSTUDY_CAF_1
@@ -105,7 +112,7 @@ class slice_unit final : public actor_loop {
  private:
   /// Takes over the reference that enqueue() has added.
   void wake() {
-    slice_queue::push(loop_, caf::strong_actor_ptr{actor_.ctrl(), false});
+    slice_queue::push(loop_, caf::strong_actor_ptr{actor_.ctrl(), /*add_ref=*/false});
   }
 
   loop_actor& actor_;

@@ -46,7 +46,8 @@ void post_after(std::chrono::nanoseconds delay, caf::actor_system& system, const
 #if UNDERSTUDY_CAF_1
   auto receiver = caf::actor_cast<caf::weak_actor_ptr>(to);
 #else
-  // The timers of CAF 0.17 accept only strong references.
+  // The timers of CAF 0.17 accept only strong references, which would keep `to` alive. The timer
+  // therefore goes to a small forwarding actor, which refers to `to` weakly.
   auto receiver = caf::actor_cast<caf::strong_actor_ptr>(
       make_callback_actor(system, [target = to.address()](caf_mail mail) {
         send_mail(caf::actor_cast<caf::strong_actor_ptr>(target), std::move(mail));

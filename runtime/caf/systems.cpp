@@ -1,3 +1,5 @@
+// loop_system starts CAF with its I/O module, the *middleman*, whose thread is the node's event
+// loop. With CAF 1.x, it also replaces CAF's clock. stepped_system is in stepped_system.cpp.
 #include "runtime/caf/systems.hpp"
 
 #include "runtime/caf/call_on_loop.hpp"
@@ -73,6 +75,7 @@ class steady_actor_clock final : public caf::actor_clock {
     bool is_stopping = false;
   };
 
+  /// The timer thread: runs each action when it is due, until the destructor stops it.
   void run() {
     for (;;) {
       auto locked = state_.lockExclusive();
@@ -133,19 +136,22 @@ loop_system::loop_system(unsigned workers, std::function<void(std::size_t)> on_a
     : config_(loop_config(workers)),
       actors_(make_loop_actors(*config_)),
       on_abandoned_(std::move(on_abandoned)) {
-  // A thread can change only its own nice value. Each of these actors occupies another worker.
+  // Lower the priority of CAF's workers. A thread can change only its own nice value, so one actor
+  // is spawned for each worker. The latch blocks each actor until all are running, which ensures
+  // that no worker runs two of them.
   const auto all_running = std::make_shared<std::latch>(workers);
   const auto lower_priority = [all_running](int increment) {
     [[maybe_unused]] const int niceness = ::nice(increment);
     all_running->arrive_and_wait();
   };
-  // Without an argument, CAF 0.17 dereferences a null pointer to an empty tuple.
-  for (unsigned i = 0; i < workers; ++i) actors_->spawn(lower_priority, 10);
+  // The increment is an argument, because CAF 0.17 dereferences a null pointer when it spawns a
+  // function without arguments.
+  for (unsigned i = 0; i < workers; ++i) actors_->spawn(lower_priority, /*increment=*/10);
 }
 
 loop_system::~loop_system() {
   constexpr std::chrono::seconds wait_max{5};  // As for a job that ignores its stop token.
-  // CAF has no wait with a timeout.
+  // CAF cannot wait for its actors with a timeout, so another thread waits, and this one times it.
   std::packaged_task<void()> await_actors{
       [&registry = actors_->registry()] { registry.await_running_count_equal(0); }};
   const auto all_ended = await_actors.get_future();
@@ -154,7 +160,8 @@ loop_system::~loop_system() {
     waiter.join();
     return;
   }
-  // Destroying the system would wait for a handler or a detached actor, perhaps for ever.
+  // Some actors are still running. Destroying the system would wait for them, perhaps for ever, so
+  // it is leaked instead.
   waiter.detach();
   if (on_abandoned_) on_abandoned_(actors_->registry().running());
   std::ignore = actors_.release();

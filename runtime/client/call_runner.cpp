@@ -1,3 +1,9 @@
+// run() races a chain of attempts against the call's deadline. Each attempt is attempt_once(),
+// which picks a node and builds the HTTP request, and send(). after_attempt() then ends the call,
+// or starts the next attempt.
+//
+// An entity may *accept* a request, and reply later. The call then *resumes* the open request: its
+// further attempts only ask for that *late reply*, by the request's id.
 #include "runtime/client/call_runner.hpp"
 
 #include "runtime/core/calls/temporary_key.hpp"
@@ -26,7 +32,8 @@ kj::Promise<call_outcome> call_runner::run(node_pool& pool, const cluster_access
                                                    (last_error_.empty() ? "" : ": " + last_error_));
   };
 
-  // Under a backlog, every call would otherwise start just before its deadline and end in doubt.
+  // Reject a call that has spent most of its time in the client's queue. Under a backlog, every
+  // call would otherwise start just before its deadline, and end in doubt.
   const auto needed = std::min(access.attempt_timeout, timeout / 2);
   // The timer's now() does not advance while a callback runs.
   const auto now = kj::systemPreciseMonotonicClock().now();
@@ -50,8 +57,8 @@ call_outcome call_runner::abandon(message::Reason reason, const std::string& tex
   // An open request continues in the cluster, and the caller can resume it with its id.
   if (!call_.resumed.empty()) return call_outcome::accepted(call_.resumed);
   if (!is_in_doubt_ && !is_write_in_flight()) return {outcome_kind::rejected, reason, text};
-  // The reasons `failed` and `forbidden` would make call_result::reason() claim a
-  // rejection.
+  // The outcome is unknown. A handler's rejection of the last attempt must not remain as the
+  // reason, because call_result::reason() would then tell the caller that nothing was executed.
   return {outcome_kind::unknown, is_handler_rejection(reason) ? message::Reason::TIMED_OUT : reason,
           "the request may or may not have been executed: " + text};
 }
@@ -67,6 +74,12 @@ kj::Promise<call_outcome> call_runner::attempt_until_final(node_pool& pool,
       });
 }
 
+/// The first case that applies decides:
+/// 1. The call has its reply, or was cancelled: it ends.
+/// 2. The request is open: the next attempt waits for the late reply.
+/// 3. The request has run, but its reply cannot be had: the outcome is unknown.
+/// 4. A retry would not help, could run a write twice, or could crash a third node: the call ends.
+/// 5. Otherwise the next attempt follows, after a backoff.
 kj::Promise<call_outcome> call_runner::after_attempt(node_pool& pool, const cluster_access& access,
                                                      attempt_result ended) {
   // then() must get this by a move, because KJ would keep only a reference to a variable.
@@ -136,7 +149,8 @@ kj::Promise<attempt_result> call_runner::send(node_pool& pool, routed_call& rout
   suits_any_node_ = routed.suits_any_node;
   if (suits_any_node_) pool.move_to_least_busy_node(at_);
 
-  // The leader rejects the retry if it may have forgotten the key of the earlier attempt.
+  // The leader remembers an idempotency key only for a while. A retry therefore states the age of
+  // the first attempt, and the leader rejects it if the key may be forgotten by now.
   const auto now = kj::systemPreciseMonotonicClock().now();
   if (!is_in_doubt_) sent_at_ = now;
   if (is_in_doubt_ && routed.resend == resend_rule::deduplicated)
@@ -167,15 +181,17 @@ std::int64_t call_runner::seconds_to_wait(const routed_call& routed,
         (deadline_ - kj::systemPreciseMonotonicClock().now()) / kj::SECONDS + 1, 1,
         detail::call_timeout_max.count());
 
-  // The first attempt does not wait for a late reply, so that other calls can start. A later
-  // attempt must end before its node looks like a node that has failed.
+  // The first attempt does not wait for a late reply, so that the client learns early that the
+  // request is open, and can start another call. A later attempt waits for three quarters of its
+  // timeout, so that the node answers before it would count as failed.
   if (on_accepted_) return 0;
   return std::min<std::int64_t>(attempt_timeout * 3 / 4 / kj::SECONDS,
                                 detail::call_timeout_max.count());
 }
 
-// Every node passes on the rejections of one overloaded leader. If these counted as failures, the
-// client would send all calls to one node, on new connections, just when the load is highest.
+// A rejection for overload does not count as a failure of the node, because every node passes on
+// the rejections of the same overloaded leader. The client would otherwise close all connections,
+// and send all calls to one node, just when the load is highest.
 void call_runner::leave_node(node_pool& pool, message::Reason reason) {
   if (!is_admission_refusal(reason)) return pool.report_failure(at_.node);
   at_.overloaded = at_.node;
@@ -189,7 +205,7 @@ attempt_result call_runner::on_connection_error(const node_pool& pool, const kj:
   return {{outcome_kind::unknown,
            is_timeout ? message::Reason::TIMED_OUT : message::Reason::UNREACHABLE,
            pool.describe(at_.node, error)},
-          true};
+          /*is_retryable=*/true};
 }
 
 }  // namespace understudy::outside

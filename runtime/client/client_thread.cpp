@@ -1,3 +1,9 @@
+// The program's threads call start_call() and start_watch(), which append to the queues under
+// `mutex_`, and wake the client's thread through an eventfd.
+//
+// That thread runs a KJ event loop. Each round of serve() starts the new watches, moves calls from
+// `waiting_` to `running_`, and rejects the waiting calls that have expired. A call_runner or a
+// watch_runner then does the work, and complete() passes each outcome to the caller.
 #include "runtime/client/client_thread.hpp"
 
 #include <understudy/service.hpp>
@@ -98,7 +104,8 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
   };
   const auto state = std::make_shared<detail::call_state>(std::move(waiter));
   const auto reject = [&](message::Reason reason, std::string text) {
-    // A failure to wait says nothing about the resumed request.
+    // A call that resumes an open request stays "accepted", because that request continues whether
+    // or not this client can wait for it.
     state->complete(request.resume && reason != message::Reason::MALFORMED
                         ? call_outcome::accepted(*request.resume)
                         : call_outcome{outcome_kind::rejected, reason, std::move(text)});

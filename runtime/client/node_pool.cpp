@@ -1,3 +1,10 @@
+// An attempt calls these functions in order: route() builds its request, move_to_least_busy_node()
+// may choose another node, send() writes the request to an idle or a new connection, and
+// read_body() reads the response and returns the connection. After a failure, it calls
+// report_failure().
+//
+// A *seed* is a configured node. A *candidate* is a node over which calls may be spread. A *probe*
+// is a GET /readyz in the background, which tells whether a candidate works.
 #include "runtime/client/node_pool.hpp"
 
 #include "runtime/core/backoff.hpp"
@@ -14,7 +21,7 @@ namespace {
 /// much earlier, because a request that crosses the node's close would be in doubt.
 constexpr auto idle_time_max = 30 * kj::SECONDS;
 constexpr auto directory_lifetime = 5 * kj::SECONDS;
-/// The client notices a node that has come back as soon as a node that has joined.
+/// With the same interval, a node that has come back is noticed as quickly as one that has joined.
 constexpr auto probe_interval = directory_lifetime;
 /// As many connections as the client has calls at a time (client_thread.hpp).
 constexpr std::size_t idle_connections_max = 64 + 256;
@@ -234,7 +241,8 @@ kj::Promise<http_response> node_pool::write_request(attempt& at, http_request& r
 }
 
 kj::Promise<http_response> node_pool::read_body(attempt& at, http_response head) {
-  // KJ allocates buffers of 4 KiB unless the limit, which it must not reach, is smaller.
+  // KJ reads in buffers of 4 KiB, unless the limit is smaller, so pass the body's length if it is
+  // known. The body must stay below the limit, hence the additional byte.
   const auto length = at.body->tryGetLength().orDefault(response_bytes_max);
   return at.body->readAllText(std::min<std::uint64_t>(length, response_bytes_max) + 1)
       .then([this, &at, response = std::move(head)](kj::String body) mutable {

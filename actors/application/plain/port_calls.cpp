@@ -5,7 +5,9 @@
 
 namespace understudy::detail {
 
-/// The dynamic threshold of user_shares, for an address that holds `own` of the `used` slots.
+/// Returns true if an address that holds `own` of the `used` slots may take more. It may hold up to
+/// three times as many as are free (a dynamic threshold, as in user_shares), so a single address
+/// can fill at most three quarters.
 static bool is_below_port_share(std::size_t own, std::size_t used, std::size_t slots) {
   return used < slots && own < 3 * (slots - used);
 }
@@ -55,7 +57,8 @@ std::size_t port_calls::held_by(const std::string& address) const {
 }
 
 void port_calls::set_held(const std::string& address, std::size_t calls) {
-  // Callbacks can take an address beyond its share, which must not cost the others their room.
+  // Timers and callbacks can make calls without room, and so take an address beyond its share. The
+  // excess does not count as used room, or it would shut the other addresses out.
   constexpr auto share_max = room_max / 4 * 3;
   const auto before = std::exchange(held_[address], calls);
   total_ = total_ - before + calls;

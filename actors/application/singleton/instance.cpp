@@ -16,7 +16,7 @@ class instance_host final : public detail::actor_host {
                 std::shared_ptr<understudy::actor> object, const singleton_context& start,
                 duration heartbeat)
       : actor_host(config, std::move(context), *definition.receiver, std::move(object), start,
-                   nullptr),
+                   /*transport=*/nullptr),
         lease_(std::const_pointer_cast<singleton_lease>(start.lease)),
         heartbeat_(heartbeat) {}
 
@@ -40,7 +40,7 @@ class instance_host final : public detail::actor_host {
     after(heartbeat_, [this] {
       // A stopping instance must attract no further calls.
       if (is_object_stopped()) return;
-      announce(true);
+      announce(/*is_live=*/true);
       schedule_announcement();
     });
   }

@@ -1,3 +1,12 @@
+// The manager is in one of four states:
+//
+// - Inactive: `lease_` is null. acquire() takes a lease, and starts an instance.
+// - Running: `instance_` is set. release() or the lease's expiry stops it.
+// - Stopping: `stopping_` is true, until on_down() sees the instance end.
+// - Backing off: the instance has crashed under a valid lease, and a timer will restart it.
+//
+// The *group* is the active-passive group that elects the singleton's node. A *crash loop* is a
+// series of failures in quick succession, after which the singleton is offered to other nodes.
 #include "actors/application/singleton/manager.hpp"
 
 #include <understudy/config.hpp>
@@ -42,8 +51,9 @@ std::string warning_source(const std::string& singleton) {
   return "preferred node of " + singleton;
 }
 
-/// Once the singleton works elsewhere, the cluster is healthy. The preferred node does not take it
-/// back, however, and so keeps a warning until its next instance starts.
+/// Suppose that the singleton keeps failing on the preferred node, and moves elsewhere. The cluster
+/// then looks healthy, although that node does not take the singleton back. It therefore shows a
+/// warning until its next instance starts.
 void warn_on_preferred_node(const node_context& node, const supervision::planned_restart& next) {
   if (!is_preferred(node)) return;
   const auto error = cut_rejection_text(printable(next.reason));
@@ -103,7 +113,7 @@ void manager::acquire(std::shared_ptr<understudy::singleton_lease> lease, comple
   // At most one instance may exist. on_instance_stopped() repeats this call.
   if (instance_) {
     pending_acquire_.emplace(std::move(lease), std::move(callback));
-    stop_instance(true);
+    stop_instance(/*force=*/true);
     return;
   }
 
@@ -142,7 +152,8 @@ void manager::on_instance_started(start_reason reason, node_id from) {
   registry_->show_only(singleton_.name);
   node().ports.observer->on_actor_started(singleton_.name, instance_);
 
-  // The cause of earlier failures may be gone, and a move would cost a working instance its data.
+  // Withdraw any offer to give the singleton away. The cause of the earlier failures may be gone,
+  // and a move would cost a working instance its in-memory data.
   report_to_group(workload_state::working);
   node().notices->replace(warning_source(singleton_.name), {});
 
@@ -158,7 +169,7 @@ void manager::on_instance_started(start_reason reason, node_id from) {
       ->make_counter("understudy_singleton_starts_total", "Instances started on this node",
                      {{"singleton", singleton_.name}, {"reason", to_string(reason)}})
       .add();
-  set_live_gauge(true);
+  set_live_gauge(/*is_live=*/true);
 }
 
 void manager::stop_instance(bool force) {
@@ -171,7 +182,7 @@ void manager::stop_instance(bool force) {
   // Let the instance finish its open requests, but kill it if that takes too long.
   caf::anon_send_exit(instance_, caf::exit_reason::user_shutdown);
   after(config_.drain_timeout, [this, stopped = instance_.address()] {
-    if (instance_ && instance_.address() == stopped) stop_instance(true);
+    if (instance_ && instance_.address() == stopped) stop_instance(/*force=*/true);
   });
 }
 
@@ -202,7 +213,7 @@ void manager::on_down(const caf::down_msg& down) {
 
   // An instance that has lost its lease was killed on purpose, and must not be restarted.
   const bool is_expected = stopping_ || !lease_ || !lease_->is_valid(now());
-  set_live_gauge(false);
+  set_live_gauge(/*is_live=*/false);
   if (is_expected)
     on_instance_stopped();
   else
@@ -229,8 +240,10 @@ void manager::on_instance_crashed(const std::string& reason) {
       streak_.delay(instance_restarts, node().ports.random->next())};
   supervision::log_restart(node(), next);
 
-  // Suppose that a bad request arrives every 4 s, and node a has given way to node b. The notice of
-  // node a expires after 10 s, before the third failure on node b.
+  // A crash loop that moves between nodes must stay visible. Suppose that a bad request arrives
+  // every 4 s, and that node a has passed the singleton to node b. The report of node a expires
+  // after 10 s, before node b has seen its own third failure. So node b reports each failure at
+  // once, until one of its instances has run for a whole window.
   if (now() - started_at_ >= instance_restarts.window) continues_crash_loop_ = false;
   if (supervision::is_crash_loop(attempt) || continues_crash_loop_)
     supervision::report_crash_loop(node(), next, instance_restarts);
@@ -267,7 +280,7 @@ void manager::on_lease_expired() {
   // Another node may start an instance now, so there is no time for a graceful stop.
   lease_->revoke();
   if (instance_)
-    stop_instance(true);
+    stop_instance(/*force=*/true);
   else
     on_instance_stopped();
 

@@ -18,36 +18,40 @@ void pending_effects::end(std::string_view name,
   outbox_.erase_effect(name, *pending);
 }
 
-/// Suppose that node a starts a charge and crashes, and that the bank rejects the attempt of node b
-/// as a duplicate. Only a count that was committed before the first attempt tells b that the bank
-/// may have acted.
+/// The count reveals attempts that have left no other trace. Suppose that node a starts a charge
+/// and crashes. Node b repeats it, and the bank rejects that attempt as a duplicate. Only a count
+/// that was committed before the first attempt tells b that the bank may have acted.
 bool pending_effects::start_attempt(std::string_view name) {
   const stored_message pending{outbox_.get(section::effect, name)};
 
-  // Only an answer uses the count, and several writers cannot keep one.
+  // The count matters only for what the answer says. With several writers, concurrent counts would
+  // overwrite each other.
   if (!pending->getWantsAnswer() || environment_.is_multi_writer()) return false;
 
-  // After a recorded failure or a second start, the effect is in doubt anyway.
+  // With a recorded failure or two starts, it is already known that the effect may have acted.
   if (pending->getAttempts() > 0 || outbox_.started_attempts(name, *pending) > 1) return false;
 
   outbox_.count_started_attempt(name, *pending);
-  outcomes_.note_reclaiming();  // The effect must run in order to leave the outbox.
+  // Let this write use the reserves. On a full node, the effect could otherwise never run, and
+  // never free its space.
+  outcomes_.note_reclaiming();
   return true;
 }
 
 void pending_effects::finish(message::OutboxRequest::FinishEffect::Reader result) {
   end(text_of(result.getKey()), [&](message::StoredMessage::Reader pending) {
-    if (result.getHasCrashed()) return outcomes_.park_after_crashes(0, pending);
+    if (result.getHasCrashed()) return outcomes_.park_after_crashes(/*work=*/0, pending);
 
     if (!result.hasReply()) {
-      // A rejection promises that nothing has happened, which an earlier attempt may have made
-      // untrue. Several writers cannot count their attempts. A dead letter has failed before its
-      // replay.
+      // The handler has rejected the effect. A rejection promises the sender that nothing has
+      // happened, so the effect counts as abandoned instead if any attempt may have acted: this
+      // one, one that has failed, or one that was interrupted. With several writers, attempts are
+      // not counted, so that is always possible.
       const bool is_in_doubt = result.getMayHaveActed() || has_failed_before(pending) ||
                                environment_.is_multi_writer() ||
                                outbox_.started_attempts(text_of(result.getKey()), pending) > 1;
       const bool is_abandoned = is_in_doubt && pending.getWantsAnswer();
-      return outcomes_.fail(0, pending,
+      return outcomes_.fail(/*work=*/0, pending,
                             is_abandoned ? failure_kind::abandoned : failure_kind::rejected,
                             result.getFailure().cStr(), result.getErrorCode());
     }
@@ -85,9 +89,10 @@ bool pending_effects::bring_forward(std::string_view name) {
   if (pending->getAttempts() == 0) return false;
   if (pending->getIsBroughtForward()) return true;
 
-  // An effect that is due by its record is marked too, because the relay measures the delay on its
-  // own clock, and still waits after the wall clocks have jumped. With several writers, however,
-  // that write could conflict with the end of a running attempt, and bring the effect back.
+  // Mark the effect even if its record says that it is due. The relay times the delay on its own
+  // clock, and may still be waiting after the wall clocks have jumped. With several writers,
+  // however, a due effect may be running. This write could then conflict with its end, and bring it
+  // back.
   const auto now_ms = outbox_.records().now_ms();
   if (environment_.is_multi_writer() && pending->getRetryAtMillis() <= now_ms) return true;
 
@@ -102,7 +107,7 @@ void pending_effects::abandon(std::string_view name, std::string_view reason) {
   end(name, [&](message::StoredMessage::Reader pending) {
     const std::string last_error = pending.getFailure();
     outcomes_.fail(
-        0, pending, failure_kind::abandoned,
+        /*work=*/0, pending, failure_kind::abandoned,
         std::string{reason} + (last_error.empty() ? "" : "; the last error was: " + last_error));
   });
 }
@@ -112,7 +117,9 @@ std::size_t pending_effects::apply_park_rules(std::string_view name) {
   if (!effect.exists()) return 0;
   const auto bytes = effect.bytes().size();
   if (const auto rule = outcomes_.find_park_rule(*effect))
-    end(name, [&](message::StoredMessage::Reader pending) { outcomes_.park(0, pending, *rule); });
+    end(name, [&](message::StoredMessage::Reader pending) {
+      outcomes_.park(/*work=*/0, pending, *rule);
+    });
   return bytes;
 }
 

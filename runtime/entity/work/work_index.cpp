@@ -1,3 +1,12 @@
+// The *commit hook* runs whenever the local replica applies a change. It calls update() for each of
+// the framework's own, *hidden* records, and update() selects what to do by the record's section.
+// continue_scan() feeds the same function from the stored records. The remaining functions answer
+// the queries of the relay, the dispatcher and the status.
+//
+// A *channel* is a queue of messages to one partition, with a `head` and a `tail` record. A *kept
+// message* is a copy in this index, which saves the relay a read. A *kept reply* is the stored
+// result of a client's open request, which expires like a timer. A node *drives* a partition if its
+// relay does that partition's background work.
 #include "runtime/entity/work/work_index.hpp"
 
 #include "runtime/core/records/key_hash.hpp"
@@ -50,7 +59,8 @@ void update_timer(partition_work& work, std::string_view name,
   work.latest_timer_set_ms = std::max(work.latest_timer_set_ms, timer->getCreatedMillis());
 }
 
-/// The record holds no expiry, so that a new retention time applies to the existing replies too.
+/// Schedules the expiry of a kept reply. The expiry is computed here, and is not stored, so that a
+/// new retention time applies to the existing replies too.
 void update_kept_reply(partition_work& work, std::string_view name,
                        std::optional<std::string_view> value, std::int64_t retention_ms) {
   const auto scheduled = scheduled_name(section::reply, name);
@@ -214,7 +224,7 @@ void work_index::continue_scan(std::uint32_t partition, const record_scanner& sc
     else if (hidden)
       update(partition, *hidden, value, get);
     else
-      update_entity(partition, key, true);
+      update_entity(partition, key, /*exists=*/true);
   });
   for (const auto& [key, value] : found) update(partition, *hidden_key::parse(key), value, get);
 
@@ -232,7 +242,8 @@ void work_index::update_entity(std::uint32_t partition, std::string_view stored_
   if (kind.empty() || kind.front() == '.') return;
   if (std::ranges::count(kinds_.all(), kind, &record_kinds::kind::name) > 0) return;
 
-  // A sample of the keys tells when the entities of that type have been erased.
+  // Remember some keys of the unknown type. Once all of them are erased, the type is assumed to be
+  // gone, and the status stops reporting it.
   const std::lock_guard lock{mutex_};
   auto& types = partitions_.at(partition).unknown_entity_types;
   const auto type = types.try_emplace(std::string{kind}).first;
@@ -314,6 +325,8 @@ void work_index::update_flow(partition_work& work, std::string_view owner,
   if (entity != receivers_.end()) work.flows.put(owner, *entity, summary->getFlow());
 }
 
+/// Keeps or drops the copy of the message record `name`. Without a copy, the relay reads the
+/// message from the replica, so dropping one is always safe.
 void work_index::update_kept_message(partition_work& work, std::string_view name,
                                      std::optional<std::string_view> value,
                                      const record_getter& get) {
@@ -329,7 +342,8 @@ void work_index::update_kept_message(partition_work& work, std::string_view name
   }
   if (!value || !work.keeps_messages) return;
 
-  // The messages of a running restore must wait until every receiver has its inbox position.
+  // During a restore, a message must not be delivered before its receiver's inbox position is
+  // restored too. A kept message would bypass the read that the restore holds back.
   if (marker_reason(get(restore_marker_key))) return;
 
   // A scan keeps nothing, because on a leader it also finds uncommitted messages.
@@ -344,9 +358,9 @@ void work_index::update_kept_message(partition_work& work, std::string_view name
   kept_bytes_ += value->size();
 }
 
-/// The receiver ignores every message before the last one that it has handled, so a gap would lose
-/// messages. Suppose that b becomes the leader while message 7 waits, and then commits message 8.
-/// The index of b has kept only message 8, which must not overtake message 7.
+/// The result must have no gap, because the receiver ignores every message that is older than the
+/// last one that it has handled. Suppose that node b becomes the leader while message 7 waits, and
+/// then commits message 8. Its index has kept only message 8. Delivering that would lose message 7.
 std::vector<capnp::Data::Reader> work_index::next_messages(
     std::uint32_t partition, std::string_view channel, std::optional<message_position> delivered,
     std::size_t count_max, std::size_t bytes_max) const {

@@ -37,7 +37,8 @@ trace_context trace_of_step(const trace_context& starter, std::uint64_t flow_id,
   return starter.child(fmt::format("{}/{}/{}", flow_id, is_undo, stored_name));
 }
 
-/// finished() has no span of its own, but counts as a level, because it may start the steps again.
+/// finished() has no span of its own. It still makes the trace one level deeper, because it may
+/// start the steps again, and the limit on the depth must end such a loop.
 trace_context trace_of_due_function(message::Flow::Reader flow) {
   const auto starter = trace_context::decode(text_of(flow.getTrace()));
   if (flow.getDue() == message::Flow::Function::FINISHED) return starter.deeper();
@@ -77,8 +78,9 @@ handler_span::handler_span(outbox& records, message::StoredMessage::Reader pendi
       parent_(trace_context::decode(text_of(pending.getTrace()))) {
   auto& sampler = *records.environment().tracer();
 
-  // A periodic timer is sampled again in each round. If it inherited the decision, one sampled call
-  // could start an endless series of traces. A timer of a step that is not sampled stays so.
+  // A timer outside any step starts a new trace if it has set itself again, or has no trace yet. If
+  // a periodic timer inherited the decision to sample, one sampled call would cause traces for
+  // ever. A timer of a step follows its flow, sampled or not.
   const bool needs_new_trace = parent_.is_link || (!parent_ && pending.getStep() == 0);
   if (kind_of(pending) == work_kind::timer && needs_new_trace) {
     link_ = parent_;

@@ -355,7 +355,7 @@ void handle_timeout_now(follower_actor* self, message::TimeoutNow::Reader reques
   if (request.getPinned()) self->store().pinned_epoch = self->store().next_epoch();
   self->store().clock.sync_to_leader(request.getTimeMillis(), self->now());
   self->transition_to(role::candidate, self->name_of(from.node) + " transferred leadership",
-                      /*pending=*/{}, true);
+                      /*pending=*/{}, /*transfer=*/true);
 }
 
 /// Stores the vote for `request`, and sends it once it is durable (Raft thesis, 3.8).

@@ -4,8 +4,7 @@
 // | the assignment | the replica |
 // |---|---|
 // | is frozen | reports where its log ends (report_log_end()) |
-// | names this directory as `surviving_disk` | makes itself the only member (become_only_member())
-// |
+// | names this directory as `surviving_disk` | takes over the group (become_only_member()) |
 // | says anything else | ends the role |
 #include "actors/replication/leader_follower/recovery/frozen.hpp"
 

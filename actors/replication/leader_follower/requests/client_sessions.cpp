@@ -6,8 +6,7 @@
 // |---|---|---|
 // | first open request | lowest unanswered sequence | lifetime in milliseconds |
 // | last use | log index | time of the entry |
-// | sequence of a reply | the request's sequence | 1, or the lifetime of a temporary key in seconds
-// |
+// | sequence of a reply | that of the request | 1, or a temporary key's lifetime in seconds |
 #include "actors/replication/leader_follower/requests/client_sessions.hpp"
 
 #include "runtime/core/bytes.hpp"

@@ -64,7 +64,7 @@ help:
 	@echo "make NAME      build one program: $(PROGRAMS)"
 	@echo "make install   install libraries, headers, schemas and lab into PREFIX=$(PREFIX); for production, add BUILD_TYPE=Release"
 	@echo "make package   build the Debian packages with -O2, into $(BUILD)/packages"
-	@echo "make check-deploy  check the packages, the systemd unit, the Dockerfile and the Helm chart (needs root)"
+	@echo "make check-deploy  check the packages on three virtual machines, the Dockerfile and the Helm chart (needs root)"
 	@echo "make check-upgrade  upgrade a cluster from the last frozen formats, or FROM=commit, under load and back"
 	@echo "make sanitize  run sanitize-address (tests and fuzzers, with UBSan) and sanitize-thread (unit tests)"
 	@echo "make fuzz      run each fuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS) seconds under AddressSanitizer and UBSan"
@@ -140,7 +140,8 @@ package:
 OPTIONS =
 check-deploy: package
 	@cmake --build $(RELEASE_BUILD) -j $(JOBS) --target orders
-	@cmake/install-packages.sh bubblewrap buildah curl debootstrap iproute2 nginx openssl python3 systemd-container
+	@cmake/install-packages.sh bubblewrap buildah curl debootstrap e2fsprogs iproute2 nginx openssh-client openssl python3 \
+	  qemu-system-x86 xfsprogs
 	@tests/system/deploy/check.py $(RELEASE_BUILD) $(BUILD)/packages $(OPTIONS)
 
 # Needs the history of the repository, which a shallow clone lacks.

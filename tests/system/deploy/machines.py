@@ -1,234 +1,214 @@
-"""Boots three machines with systemd, and follows docs/operate/deploy.md with kv."""
+"""Follows docs/operate/deploy.md with kv on three machines, and then fails the machines under load."""
 
-import contextlib
-import os
+import json
 import re
-import shutil
-import signal
-from pathlib import Path
+import time
 
-from support import REFERENCE, attempt, expect, manual, run, start, step, wait_until
+from hosts import EMULATED_TIMING, in_parallel, wait
+from installation import check_other_programs, check_removal, check_unit
+from support import SOURCE, attempt, expect, manual, run, step
+from writers import REDIS_PORT, Connection, Writers
 
-GUARD_CONFIG = """
-[cluster]
-name = "web"
-profile = "lan"
-insecure = true
-[vip]
-addresses = ["10.0.0.100/16"]
-[hook]
-active = ["/bin/sh", "-c", "touch /var/lib/understudy/balance/escaped /var/lib/understudy/guard/active"]
-""" + "".join(f"""
-[[node]]
-name = "{name}"
-address = "10.0.0.{number}:7201"
-admin = "10.0.0.{number}:8201"
-interface = "eth0"
-priority = {200 - number}
-data = "data"
-""" for number, name in enumerate("ab", 1))
-
-BALANCE_CONFIG = """
-[cluster]
-name = "dns"
-profile = "lan"
-[zone]
-name = "example.test"
-[[node]]
-name = "a"
-address = "127.0.0.1:7301"
-dns = "127.0.0.1:53"
-data = "data"
-[[backend]]
-name = "kv"
-address = "10.0.0.1:6379"
-"""
-
-SHOP_CONFIG = """
-[cluster]
-name = "tickets"
-profile = "lan"
-[service.shop]
-state = "rocksdb"
-[[node]]
-name = "a"
-address = "127.0.0.1:7401"
-admin = "127.0.0.1:8401"
-data = "data"
-"""
+DROP_INS = "/etc/systemd/system/understudy@kv.service.d"
+# The guide promises about a second. The rest is a margin for a split vote, and for the client's own timeout.
+FAILOVER_SECONDS_MAX = 10
 
 
 def guide(name):
-    """Returns a block of the guide, with kv in place of shop, and with a Redis port for each node."""
-    block = manual(name, "docs/operate/deploy.md").replace("shop", "kv")
-    return re.sub(r'admin = "(.*):8101"\n', r'\g<0>redis = "\1:6379"\n', block)
-
-
-class Machine:
-    """A copy of a Debian system that runs systemd in a container. The host name is the node's name."""
-
-    def __init__(self, name, address, system, network):
-        self.name = name
-        self.root = system.with_name(f"{system.name}-{name}")
-        self.address = address
-        run("cp", "-a", "--reflink=auto", system, self.root)
-        (self.root / "etc/hostname").write_text(name + "\n")
-        network.add_host(address)
-
-    def boot(self):
-        own_cgroup = re.search(r"^0::(.*)", Path("/proc/self/cgroup").read_text(), re.MULTILINE)[1]
-        self._cgroup = Path(f"/sys/fs/cgroup{own_cgroup}/understudy-check-{os.urandom(4).hex()}")
-        self._cgroup.mkdir()
-        self._nspawn = start(
-            self.root.with_suffix(".log"), "sh", "-c", 'echo $$ >"$0" && exec "$@"', self._cgroup / "cgroup.procs",
-            "systemd-nspawn", "--boot", "--directory", self.root, "--register=no", "--keep-unit", "--link-journal=no",
-            "--console=read-only", "--capability=CAP_NET_ADMIN", f"--network-namespace-path=/run/netns/{self.address}")
-        init = self._cgroup / "payload/init.scope/cgroup.procs"
-        self._init = wait_until(f"{self.name} runs systemd", lambda: init.exists() and init.read_text().split())[0]
-        wait_until(f"{self.name} has booted",
-                   lambda: self.attempt("systemctl is-system-running")[1].strip() in ("running", "degraded"))
-
-    def shut_down(self):
-        self.power_off()
-        self.wait_until_off()
-
-    def power_off(self):
-        self._nspawn.send_signal(signal.SIGTERM)
-
-    def wait_until_off(self):
-        self._nspawn.wait(120)
-        for directory, _, _ in os.walk(self._cgroup, topdown=False):
-            os.rmdir(directory)
-
-    def _shell(self, script):
-        return ("nsenter", "--all", "--target", self._init, "env", "-i", "-C", "/root", "PATH=/usr/local/bin:/usr/sbin:/usr/bin",
-                f"node={self.name}", "sh", "-ec", script)
-
-    def run(self, script):
-        return run(*self._shell(script), timeout=180)
-
-    def attempt(self, script):
-        return attempt(*self._shell(script), timeout=180)
-
-    def unit(self, key, program="kv"):
-        """Returns a property of the unit understudy@PROGRAM."""
-        return self.run(f"systemctl show --value --property {key} understudy@{program}").strip()
-
-
-@contextlib.contextmanager
-def booted(names, system, network):
-    """Yields running machines with the addresses 10.0.0.1, 10.0.0.2 and so on."""
-    # systemd-nspawn then uses only cgroup v2, even on a machine that also has cgroup v1.
-    if run("stat", "-f", "-c", "%T", "/sys/fs/cgroup").strip() != "cgroup2fs":
-        run("mount", "-t", "cgroup2", "none", "/sys/fs/cgroup")
-    machines = [Machine(name, f"10.0.0.{number}", system, network) for number, name in enumerate(names, 1)]
-    # All machines get their signal first, because a node that the majority needs waits for as long as another node runs.
-    with contextlib.ExitStack() as cleanup, contextlib.ExitStack() as signals:
-        for machine in machines:
-            cleanup.callback(network.remove_host, machine.address)
-            machine.boot()
-            cleanup.callback(machine.wait_until_off)
-            signals.callback(machine.power_off)
-        yield machines
-
-
-def check_unit(machine):
-    step("verifying the unit, and running the package's single node")
-    units = " ".join(f"understudy@{program}.service" for program in ("kv", "guard", "balance"))
-    findings = machine.run(f"systemd-analyze verify {units}")
-    expect(not findings, f"systemd-analyze verify reports:\n{findings}")
-    print("  " + machine.run("systemd-analyze security --threshold=20 understudy@kv.service").splitlines()[-1])
-    expect(machine.unit("ActiveState") == "inactive", "the installation has started a node")
-    machine.run(manual("single node", REFERENCE))
-    expect(machine.unit("Result") == "success", "the node did not stop cleanly")
-
-    machine.attempt("echo 'no TOML' >>/etc/understudy/kv.toml; systemctl start understudy@kv")
-    expect((machine.unit("ActiveState"), machine.unit("NRestarts")) == ("failed", "0"),
-           "systemd restarts a node with an invalid configuration")
+    """Returns a block of the guide, with kv in place of shop."""
+    return manual(name, "docs/operate/deploy.md").replace("shop", "kv")
 
 
 class Cluster:
-    """The cluster of the manual, as seen from the operator's workstation."""
+    """The cluster of the guide, as seen from the operator's workstation. `virtual_address` may be None."""
 
-    def __init__(self, machines, workstation):
-        step("starting a cluster with TLS and users on three machines")
-        self._workstation = workstation
-        workstation.mkdir()
-        (workstation / "kv.toml").write_text(guide("shop.toml"))
-        run("sh", "-ec", guide("credentials"), cwd=workstation)
-        for machine in machines:
-            shutil.copytree(workstation, machine.root / "root", dirs_exist_ok=True)
-            machine.run(guide("each machine"))  # The first node must report its start without a majority.
-        code, output = attempt("sh", "-ec", guide("init").replace("kv init --config kv.toml", ""), cwd=workstation)
+    def __init__(self, hosts, virtual_address, workstation):
+        self.hosts = hosts
+        self.workstation = workstation
+        self.is_emulated = any(host.is_emulated for host in hosts)
+        self.virtual_addresses = [str(virtual_address.ip)] if virtual_address else []
+
+        config = re.sub(r"10\.0\.0\.(\d)", lambda match: hosts[int(match[1]) - 1].address, guide("shop.toml"))
+        for host in hosts:
+            name = f'name = "{host.name}"\n'
+            config = config.replace(name, f'{name}redis = "0.0.0.0:{REDIS_PORT}"\ninterface = "{host.interface}"\n')
+        if virtual_address:
+            config = config.replace("[service.kv]\n", f'[service.kv]\nfailover = "active-passive"\naddresses = ["{virtual_address}"]\n')
+        self.config = config + (EMULATED_TIMING if self.is_emulated else "")
+
+    def _operate(self, script):
+        return attempt("sh", "-ec", f"export UNDERSTUDY_TLS=certs UNDERSTUDY_SECRET_FILE=ann.secret\n{script}", cwd=self.workstation)
+
+    def create(self):
+        step("starting a cluster with TLS and users")
+        self.workstation.mkdir()
+        (self.workstation / "kv.toml").write_text(self.config)
+        run("sh", "-ec", guide("credentials"), cwd=self.workstation)
+        for host in self.hosts:
+            host.run("mkdir -p certs")
+            host.copy(self.workstation / "certs" / host.name, to="certs")
+            host.copy(self.workstation / "kv.toml", self.workstation / "users.toml")
+            if self.virtual_addresses:
+                host.run(f"mkdir -p {DROP_INS}")
+                host.copy(SOURCE / "deploy/systemd/virtual-address.conf", to=DROP_INS)
+            host.run(guide("each machine"))  # The first node must report its start without a majority.
+            host.run("sync")  # Nothing else makes these files durable before the first power cut.
+        code, output = self._operate("kv status")
         expect(code == 1 and "init" in output, f"the nodes must wait for `kv init`:\n{output}")
-        run("sh", "-ec", guide("init").replace("kv status --config kv.toml", ""), cwd=workstation)
-        wait_until("the cluster has a leader", lambda: attempt("sh", "-ec", guide("init"), cwd=workstation)[0] == 0)
+        wait("`init` has created the cluster", lambda: self._operate(guide("init"))[0] == 0)
 
-    def call(self, node, *arguments):
-        """Repeats an idempotent command at one node until the command succeeds, and returns the reply."""
-        body = '{"arguments":["' + '","'.join(arguments) + '"]}'
+    def status(self, key):
+        """Returns a list of the status document. The list is empty if the cluster is unavailable, or replies too slowly."""
+        code, output = self._operate("kv status --json")
+        return json.loads(output).get(key, []) if code == 0 else []
 
+    def leader(self):
+        def find():
+            names = [name for service in self.status("services") if service["name"] == "kv" for name in service["leaders"]]
+            return next((host for host in self.hosts if host.name in names), None)
+        return wait("the service has a leader", find)
+
+    def wait_until_ready(self, host):
+        probe = f"curl -fsS --noproxy '*' --max-time 30 --cacert certs/ca.crt https://{host.address}:8101/readyz"
+        wait(f"node {host.name} is ready", lambda: self._operate(probe)[0] == 0)
+
+    def call(self, host, *words):
+        """Repeats an idempotent Redis command at `host` until the command succeeds, and returns the reply."""
         def reply():
-            code, output = attempt("env", "UNDERSTUDY_TLS=certs", "UNDERSTUDY_SECRET_FILE=ann.secret", "kv", "call",
-                                   "--config", "kv.toml", "--node", node, "Command", body, cwd=self._workstation)
-            return code == 0 and output
-        return wait_until(f"{node} executes {body}", reply)
+            try:
+                with Connection(host.address, self.workstation, timeout=60) as connection:
+                    return connection.call(*words)
+            except OSError:
+                return None
+        return wait(f"node {host.name} executes {words}", reply)
 
 
-def check_restarts(machine, cluster):
-    step("killing a node, and rebooting its machine")
-    cluster.call(machine.name, "SET", "greeting", "hello")
-    process = machine.unit("MainPID")
-    expect(machine.run(f"stat -c %U /proc/{process}").strip() == "understudy", "the node runs as another user")
-    machine.run(f"kill -9 {process}")
-    wait_until("systemd has restarted the node", lambda: machine.unit("MainPID") not in (process, "0"))
-    expect("hello" in cluster.call(machine.name, "GET", "greeting"), "a write is missing after a crash")
-    machine.shut_down()
-    machine.boot()
-    expect("hello" in cluster.call(machine.name, "GET", "greeting"), "a write is missing after a reboot")
+class Faults:
+    """Each public method injects one fault, and returns once the machines run again."""
+
+    def __init__(self, cluster, writers, package):
+        self._cluster = cluster
+        self._writers = writers
+        self._package = package
+
+    def kill_leader(self):
+        leader = self._cluster.leader()
+        process = leader.unit("MainPID")
+        expect(leader.run(f"stat -c %U /proc/{process}") == "understudy", "the node runs as another user")
+        leader.run(f"kill -9 {process}")
+        wait("systemd has restarted the node", lambda: leader.unit("MainPID") not in (process, "0"))
+
+    def step_clock(self):
+        """The service's time follows the median of the clocks, so one fast clock must not expire a key."""
+        leader = self._cluster.leader()
+        self._cluster.call(leader, "SET", "expiring", "x", "EX", "3600")
+        # A time server would undo the step. Its client starts again with the next boot.
+        leader.run("systemctl stop systemd-timesyncd chrony ntpsec || true; date --set '2 hours'")
+
+        def is_reported():
+            findings = self._cluster.status("findings")
+            return any(each["code"] == "clock_skew" and re.search(r"\+7[12]\d\d\.", each["reason"]) for each in findings)
+        wait("`status` reports a clock that is 7200 s ahead", is_reported)
+        expect(self._cluster.call(leader, "EXISTS", "expiring") == "1", "one fast clock has expired a key")
+        leader.run("date --set '2 hours ago'")
+
+    def cut_power_of_leader(self):
+        leader = self._cluster.leader()
+        leader.cut_power()
+        wait_for_writes(self._writers, [address for address in self._writers.addresses if address != leader.address])
+        leader.power_on()
+
+    def cut_power_of_all(self):
+        """As a control, each machine must lose a file that it has not synced. Otherwise a missing fsync would go unnoticed."""
+        hosts = self._cluster.hosts
+        in_parallel(lambda host: host.run("cd /var/lib/understudy; echo kept >synced; sync synced .; echo lost >unsynced"), hosts)
+        in_parallel(lambda host: host.cut_power(), hosts)
+        in_parallel(lambda host: host.power_on(), hosts)
+        for host in hosts:
+            found = host.run("cd /var/lib/understudy; cat *synced; rm *synced").strip("\0\n")
+            expect(found == "kept", f"machine {host.name} must keep only its synced file in a power cut, but has {found!r}")
+
+    def reboot_leader(self):
+        self._cluster.leader().reboot()
+
+    def upgrade_in_turn(self):
+        """Installs the same version again. `make check-upgrade` covers different versions."""
+        for host in self._cluster.hosts:
+            process = host.unit("MainPID")
+            output = host.run(f"dpkg --install {self._package.name}")
+            expect(host.unit("MainPID") == process and "Restart the nodes" in output, f"wrong upgrade:\n{output}")
+            expect(host.run("cat /etc/understudy/kv.toml") == self._cluster.config.strip(), "the upgrade has replaced the configuration")
+            host.run("systemctl restart understudy@kv")
+            self._cluster.wait_until_ready(host)
 
 
-def check_other_programs(machine, peer, shop):
-    step("running guard, balance and the starter in the unit's sandbox")
-    shutil.copy(shop, machine.root / "usr/local/bin")
-    for host, program, config in ((machine, "balance", BALANCE_CONFIG), (machine, "shop", SHOP_CONFIG),
-                                  (machine, "guard", GUARD_CONFIG), (peer, "guard", GUARD_CONFIG)):
-        (host.root / f"etc/understudy/{program}.toml").write_text(config)
-        host.run(f"systemctl start understudy@{program}")
-    machine.run("bash -c ': </dev/tcp/127.0.0.1/53'")
-    hold = """shop call --config /etc/understudy/shop.toml ticket a1 Hold '{"customer":"ann"}'"""
-    wait_until("the starter executes a request", lambda: machine.attempt(hold)[0] == 0)
-    state = machine.root / "var/lib/understudy"
-    wait_until("guard has run its hook", (state / "guard/active").exists)
-    expect("10.0.0.100" in run("ip", "-n", "10.0.0.1", "address"), "guard has not added the virtual address")
-    expect(not (state / "balance/escaped").exists(), "a hook can write outside the node's state directory")
+def wait_for_writes(writers, addresses):
+    """Waits for two more writes at each address, because the first acknowledgement may have been under way already."""
+    for address in addresses:
+        goal = writers.count([address]) + 2
+        wait(f"{address} acknowledges writes", lambda: writers.count([address]) >= goal)
 
 
-def check_upgrade_and_removal(machine, cluster):
-    step("upgrading, removing and purging the package")
-    config = machine.root / "etc/understudy/kv.toml"
-    process = machine.unit("MainPID")
-    output = machine.run("dpkg --install /packages/understudy_*.deb")
-    expect(machine.unit("MainPID") == process and "Restart the nodes" in output, f"wrong upgrade:\n{output}")
-    expect(config.read_text() == guide("shop.toml"), "the upgrade has replaced the configuration")
-
-    machine.run("apt-get remove -y understudy")
-    expect(not machine.run("find /proc -maxdepth 1 -user understudy 2>/dev/null || true"), "a node runs after the removal")
-    machine.run("dpkg --install /packages/understudy_*.deb; systemctl start understudy@kv")
-    expect("hello" in cluster.call(machine.name, "GET", "greeting"), "a write is missing after a reinstallation")
-
-    output = machine.run("apt-get purge -y understudy")
-    expect("keeping the data" in output and (machine.root / "var/lib/understudy/kv/data/MANIFEST").exists(),
-           f"the purge must keep the data, and say so:\n{output}")
-    left = machine.run("find /usr /etc/systemd -name '*understudy*' -o -name kv -o -name guard -o -name balance")
-    expect(not left and not config.exists(), f"the purge has left files:\n{left}")
+def describe(host):
+    return host.run(f""". /etc/os-release
+        echo "{host.name}: $PRETTY_NAME, Linux $(uname -r), $(findmnt -no FSTYPE --target /var/lib/understudy)," \\
+          "$(nproc) x$(grep -m 1 'model name' /proc/cpuinfo | cut -d : -f 2)," \\
+          "$(awk '/MemTotal/ {{ print int($2 / 1024) }}' /proc/meminfo) MiB, hypervisor: {host.hypervisor}" """)
 
 
-def check_machines(system, shop, network):
-    step("booting three machines")
-    with booted("abc", system, network) as machines:
-        check_unit(machines[0])
-        cluster = Cluster(machines, system.with_name("workstation"))
-        check_restarts(machines[2], cluster)
-        check_other_programs(machines[0], machines[1], shop)
-        check_upgrade_and_removal(machines[0], cluster)
+def check_faults(cluster, package):
+    """Injects each fault under load, and prints the report."""
+    nodes = [host.address for host in cluster.hosts]
+    report = [f"Understudy {cluster.hosts[0].run('kv --version')}, kv with TLS", *in_parallel(describe, cluster.hosts)]
+    # Under emulation, clients without a pause would take the CPU time that the machines need to boot.
+    pace = {"timeout": 15, "pause": 0.25} if cluster.is_emulated else {"timeout": 1, "pause": 0}
+
+    with Writers(nodes + cluster.virtual_addresses, cluster.workstation, **pace) as writers:
+        def settle():
+            in_parallel(cluster.wait_until_ready, cluster.hosts)
+            wait_for_writes(writers, writers.addresses)
+
+        settle()
+        writes_before = writers.count()
+        time.sleep(10)
+        rate = (writers.count() - writes_before) / 10
+
+        faults = Faults(cluster, writers, package)
+        report.append(f"{'longest gap between writes':32}{'at any node':>12}{'at the virtual address' if cluster.virtual_addresses else '':>25}")
+        gaps = {}
+        for name, inject in {"kill -9 of the leader": faults.kill_leader, "leader's clock 2 hours ahead": faults.step_clock,
+                             "power cut of the leader": faults.cut_power_of_leader, "power cut of all three": faults.cut_power_of_all,
+                             "reboot of the leader": faults.reboot_leader, "upgrade of each in turn": faults.upgrade_in_turn}.items():
+            step(f"under load: {name}")
+            began = time.monotonic()
+            inject()
+            settle()
+            gaps[name] = writers.longest_gap(nodes, began)
+            virtual_gap = "".join(f"{writers.longest_gap([each], began):23.1f} s" for each in cluster.virtual_addresses)
+            report.append(f"  {name:30}{gaps[name]:10.1f} s{virtual_gap}")
+
+    lost = writers.count_lost()
+    report.append(f"acknowledged writes: {writers.count()}, lost: {lost}")
+    report.append(f"writes per second before the faults: {rate:.0f}, from {len(writers.addresses)} clients that wait for each reply")
+    report.append("control: in the power cut of all three, each machine lost a file that it had not synced")
+    if cluster.is_emulated:
+        report.append("The machines were emulated without KVM, with long timeouts and slow clients. The times and the rate say nothing.")
+    print("", *report, "", sep="\n", flush=True)
+    expect(lost == 0, "acknowledged writes are lost")
+    expect(cluster.is_emulated or gaps["power cut of the leader"] < FAILOVER_SECONDS_MAX, "the failover took too long")
+
+
+def check_machines(hosts, virtual_address, package, shop, work):
+    for host in hosts:
+        # The check must never destroy a real node, nor be misled by the remains of an earlier run.
+        expect(not host.succeeds("test -e /etc/understudy -o -e /var/lib/understudy/kv"),
+               f"{host.address} has /etc/understudy or /var/lib/understudy/kv: use a fresh machine")
+    step("installing the package on three machines")
+    in_parallel(lambda host: host.install(package), hosts)
+    check_unit(hosts[0])
+    cluster = Cluster(hosts, virtual_address, work / "workstation")
+    cluster.create()
+    check_faults(cluster, package)
+    check_other_programs(hosts[0], shop)
+    hosts[0].run(f"rm -rf {DROP_INS}")  # The purge keeps an administrator's files.
+    check_removal(hosts[0], cluster, package)

@@ -1,21 +1,29 @@
-"""Boots two machines with systemd, and follows the recipe for nginx in docs/patterns/active-passive.md."""
+"""Boots two guests, and follows the recipe for nginx in docs/patterns/active-passive.md."""
 
 import re
 import time
 
-from machines import booted
+from hosts import guests, in_parallel
 from support import attempt, expect, manual, run, step, wait_until
 
-CONFIG = "etc/understudy/guard.toml"
+CONFIG = "/etc/understudy/guard.toml"
 
 
 def recipe(name):
     return manual(name, "docs/patterns/active-passive.md")
 
 
+def guard_config(machine):
+    """Returns the recipe's file. An emulated machine can stall for seconds, so it gets longer timeouts."""
+    config = recipe("guard.toml")
+    if not machine.is_emulated:
+        return config
+    return config.replace("[vip]\n", "[vip]\nheartbeat_ms = 2000\nkernel_lifetime_s = 10\n").replace("_ms = 500", "_ms = 3000")
+
+
 def serving_machine():
     """Returns the name that a client gets from the virtual address, or an empty string."""
-    code, page = attempt("curl", "--silent", "--fail", "--noproxy", "*", "--max-time", "0.5", "10.0.0.100")
+    code, page = attempt("curl", "--silent", "--fail", "--noproxy", "*", "--max-time", "2", "10.0.0.100")
     return page.strip() if code == 0 else ""
 
 
@@ -29,7 +37,7 @@ def settle(machines):
 
 def check_takeovers(machines):
     def set_cable(machine, state):
-        run("ip", "link", "set", machine.address, state)
+        run("ip", "link", "set", machine.tap, state)
 
     faults = {
         "a handover": (lambda active: active.run(recipe("handover")), lambda _: None),
@@ -38,7 +46,7 @@ def check_takeovers(machines):
         "guard was killed": (lambda active: active.run("systemctl kill --signal KILL understudy@guard; systemctl stop understudy@guard"),
                              lambda former: former.run("systemctl start understudy@guard")),
         "the cable was pulled": (lambda active: set_cable(active, "down"), lambda former: set_cable(former, "up")),
-        "the machine has shut down": (lambda active: active.shut_down(), lambda former: former.boot()),
+        "the machine has shut down": (lambda active: active.shut_down(), lambda former: former.power_on()),
     }
     for what, (inject, repair) in faults.items():
         active, standby = settle(machines)
@@ -55,19 +63,21 @@ def check_sandbox(machines):
     step("running the usual checks and hooks in the sandbox, and with privileges")
     table = dict(re.findall(r"^\| `(.*)` \| (works|fails) \|$", recipe("sandbox"), re.MULTILINE))
     expect(set(table.values()) == {"works", "fails"}, "the page's table of commands is missing")
+    # All programs run as the same user, so only the sandbox keeps a hook out of another program's data.
+    table["touch /var/lib/understudy/kv/escaped"] = "fails"
     machine, peer = machines
+    machine.run("install -d -o understudy /var/lib/understudy/kv")
     peer.run("systemctl stop understudy@guard")
     script = "".join(f"if {each} >&2; then echo works; else echo fails; fi >>partial\n" for each in table)
-    (machine.root / "usr/local/bin/hook").write_text(f"rm -f partial\n{script}mv partial outcomes\n")
-    (machine.root / CONFIG).write_text(recipe("guard.toml") + '[hook]\ntimeout_ms = 60000\nactive = ["/bin/sh", "/usr/local/bin/hook"]\n')
-    outcomes = machine.root / "var/lib/understudy/guard/outcomes"
+    machine.write("/usr/local/bin/hook", f"rm -f partial\n{script}mv partial outcomes\n")
+    machine.write(CONFIG, guard_config(machine) + '[hook]\ntimeout_ms = 60000\nactive = ["/bin/sh", "/usr/local/bin/hook"]\n')
+    outcomes = "/var/lib/understudy/guard/outcomes"
 
     def outcomes_after(commands):
-        machine.run("systemctl stop understudy@guard")
-        outcomes.unlink(missing_ok=True)
+        machine.run(f"systemctl stop understudy@guard; rm -f {outcomes}")
         machine.run(commands)
-        wait_until("the hook has run", outcomes.exists)
-        return dict(zip(table, outcomes.read_text().split()))
+        wait_until("the hook has run", lambda: machine.succeeds(f"test -e {outcomes}"), interval=1)
+        return dict(zip(table, machine.run(f"cat {outcomes}").split()))
 
     found = outcomes_after("systemctl start understudy@guard")
     expect(found == table, f"in the sandbox: {found}")
@@ -78,11 +88,12 @@ def check_sandbox(machines):
     wait_until("the privileged guard holds the address", lambda: serving_machine() == machine.name)
 
 
-def check_nginx(system, network):
+def check_nginx(system, package, network):
     step("booting two machines with nginx and guard")
-    with booted("ab", system, network) as machines:
+    with guests(("ext4", "ext4"), system, network) as machines:
+        in_parallel(lambda machine: machine.install(package), machines)
         for machine in machines:
-            (machine.root / CONFIG).write_text(recipe("guard.toml"))
+            machine.write(CONFIG, guard_config(machine))
             machine.run(recipe("each machine"))
         check_takeovers(machines)
         check_sandbox(machines)

@@ -53,15 +53,23 @@ class Packages:
         shutil.rmtree(root)
         return program
 
-    def install_programs(self):
-        """Installs the programs and systemd, and returns the root of the system."""
-        step("installing the package understudy")
+    def build_guest_system(self):
+        """Returns the root of a system that can boot, and that has the dependencies of the package understudy.
+
+        The guests cannot reach a mirror, but they install the package itself, as a real machine would.
+        """
+        step("installing the package understudy, and a kernel")
         root = self._new_system("machine")
         # The programs must run before systemd's dependencies can hide a missing dependency.
         self._run_in(root, f"{APT_INSTALL} /packages/understudy_*.deb; kv --version; guard --version; balance --version")
         for program in ("kv", "guard", "balance"):
             expect(", stripped" in run("file", root / "usr/bin" / program), f"{program} is not stripped")
-        self._run_in(root, f"{APT_INSTALL} systemd dbus; apt-get clean")
+        self._run_in(root, "dpkg --purge understudy; userdel understudy; rm -r /packages")
+        # The guests have no udev, which is slow under emulation, so the initramfs loads their drivers.
+        self._run_in(root, f"""{APT_INSTALL} systemd-sysv dbus iproute2 openssh-server tiny-initramfs-core linux-base kmod
+            {APT_INSTALL} linux-image-cloud-amd64 tiny-initramfs
+            mktirfs -o /boot/initramfs -m no -M no --include-modules=virtio_pci,virtio_blk,virtio_net,ext4 $(ls /lib/modules)
+            apt-get clean; rm -r /var/lib/apt/lists/*""")
         return root
 
     def add_nginx(self, system):

@@ -74,18 +74,11 @@ class Network:
 
     def __init__(self):
         expect(ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0, "cannot create a network namespace")
-        run("mount", "-t", "tmpfs", "none", "/run")
         run("ip", "-batch", "-", input=f"""link set lo up
             link add bridge0 address 02:00:00:00:00:01 up type bridge
             address add {self.ADDRESS}/16 dev bridge0\n""")
 
-    def add_host(self, address):
-        """Creates the namespace /run/netns/ADDRESS, whose interface eth0 has the IP address."""
-        run("ip", "netns", "add", address)
-        run("ip", "link", "add", address, "master", "bridge0", "up", "type", "veth", "peer", "eth0", "netns", address)
-        run("ip", "-n", address, "-batch", "-",
-            input=f"link set lo up\nlink set eth0 up\naddress add {address}/16 dev eth0\n")
-
-    def remove_host(self, address):
-        run("ip", "link", "delete", address)
-        run("ip", "netns", "delete", address)
+    def add_tap(self, name):
+        """Plugs a TAP device for a guest into the bridge. The device lasts as long as the network."""
+        run("ip", "tuntap", "add", name, "mode", "tap")
+        run("ip", "link", "set", name, "master", "bridge0", "up")

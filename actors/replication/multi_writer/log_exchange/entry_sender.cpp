@@ -1,3 +1,12 @@
+// Each of the two streams is a cursor in the log with a sliding window:
+//
+// 1. send_missing() advances the cursor. action_for() decides for each record whether to send it,
+//    to skip it or to wait, and send_frame() puts the sent batches into the window.
+// 2. on_status() takes the batches out of the window that the peer has stored.
+// 3. retransmit_if_due() moves the cursor back if the oldest batch stays unacknowledged.
+//
+// An *origin* is the writer of an entry. To *relay* is to send the entries of another origin. The
+// *backlog* of a joining peer is the part of the log that existed when it began to join.
 #include "actors/replication/multi_writer/log_exchange/entry_sender.hpp"
 
 #include "messages/text.hpp"
@@ -18,8 +27,9 @@ constexpr std::size_t entries_frame_bytes = 1u << 20;
 
 }  // namespace
 
-/// A peer with a large backlog already receives each reachable origin's entries from that origin.
-/// Relaying these entries would only double the traffic.
+/// Also notes whether the peer lacks more than one window. Such a peer is catching up, and already
+/// receives the entries of each reachable origin from that origin. Relaying them as well would only
+/// double the traffic, so action_for() leaves them out.
 void entry_sender::relay_on_request() {
   requested_index_ = store_.log().last_index();
   large_backlog_ = store_.log().directory().bytes_not_covered_by(to_.applied_vector) >
@@ -48,12 +58,18 @@ progress_mark entry_sender::progress() const {
 // -- Sending
 
 bool entry_sender::can_receive() const {
-  // If a slow handler on either side held an entry back, a compaction could force a snapshot.
+  // A peer may seem silent only because a slow handler blocks its event loop, or this one. It must
+  // still get the entries, or they might be compacted meanwhile, and it would need a snapshot.
   const bool is_present = peers_.is_presumed_reachable(to_) || peers_.is_busy(to_);
   return to_.vector_known_since && is_present && !is_paused_ && !needs_snapshot();
 }
 
-/// Decides what `flow` does with the log record at `index`.
+/// Decides what `flow` does with the log record at `index`. The first case that applies decides:
+/// 1. The record has no entries, or the peer has them: skip.
+/// 2. The stream repeats the backlog of a joining peer: send, whatever the origin.
+/// 3. The record belongs to the other stream: skip.
+/// 4. The entries are local, or the peer has asked for them: send.
+/// 5. The peer has recently received entries of this origin from elsewhere: wait. Otherwise send.
 entry_sender::action entry_sender::action_for(const stream& flow, log_index index) const {
   const auto& range = store_.log().directory().at(index);
   if (range.none() || to_.applied_vector.covers(range.last_dot())) return action::skip;
@@ -100,11 +116,13 @@ bool entry_sender::waits_for_budget(stream& flow) const {
   if (budget == nullptr) return false;
   if (self_.node().view()->are_moves_paused) return true;
 
-  // The stream keeps its turn, even if others use the budget meanwhile.
+  // All moves share the budget. The stream reads its sending time only once, because other streams
+  // that use the budget meanwhile would otherwise postpone it again and again.
   if (!flow.next_send_at) flow.next_send_at = budget->available_at();
   return *flow.next_send_at > self_.now();
 }
 
+/// Sends frames until nothing is due, the window is full, or a disk read is needed.
 void entry_sender::send_missing(stream& flow) {
   if (!can_receive()) return;
   auto& log = store_.log();
@@ -230,12 +248,14 @@ void entry_sender::tick() {
   }
 }
 
-/// The timeout starts only after the peer has acknowledged a heartbeat that followed the entries.
+/// Rewinds `flow` if its oldest batch is overdue. The timeout starts only after the peer has
+/// acknowledged a heartbeat that followed the batch, because the batch may be on its way until
+/// then.
 ///
-/// A joining peer's backlog is repeated with the entries of all origins. Suppose that the log of a
-/// alternates between entries of a and b. The peer can apply neither stream without the other, and
-/// the budget may keep the two streams apart for longer than the peer buffers entries. The whole
-/// log is in causal order, so the peer can apply it at once.
+/// A joining peer's backlog is repeated from the start, with the entries of all origins. Suppose
+/// that the log of node a alternates between entries of a and b. The peer can apply neither stream
+/// without the other, and the budget may keep the two streams apart for longer than the peer
+/// buffers entries. The whole log is in causal order, so the peer can apply it as it arrives.
 void entry_sender::retransmit_if_due(stream& flow) {
   if (flow.inflight.empty()) return;
   if (to_.acked_heartbeat <= flow.inflight.front().heartbeat) {

@@ -1,3 +1,16 @@
+// The sections of this file are:
+//
+// 1. Updates. update() merges one status into the state of its sender.
+// 2. Reachability, which comes in several strengths (see below).
+// 3. Progress: what follows from the vectors of all peers, such as the entries on a majority.
+// 4. Snapshot offers.
+//
+// A peer is *reachable* if it was heard recently, and *in touch* if it also acknowledges this
+// replica's heartbeats. It is *current* if it follows the same assignment, and *trusted* if it is
+// reachable, current and initialized.
+//
+// An *incarnation* is one run of a replica. A replica is *initialized* once it has caught up after
+// getting a new directory. It is *quiescent* while it is idle and sends fewer heartbeats.
 #include "actors/replication/multi_writer/log_exchange/peer_table.hpp"
 
 #include "messages/text.hpp"
@@ -73,7 +86,8 @@ bool peer_table::update(std::size_t index, message::SyncStatus::Reader status) {
   if (!is_reachable(remote)) remote.acked_at = now();
   remote.last_contact = now();
 
-  // After a reset by a delayed message, the delta may be relative to a vector that was discarded.
+  // The status may carry its vector as a delta to an earlier heartbeat. If a reset has made this
+  // replica forget that heartbeat, the delta is not enough, and a full vector must come first.
   if (status.getBaseHeartbeat() > remote.heartbeat)
     remote.vector_known_since.reset();
   else
@@ -97,8 +111,10 @@ bool peer_table::update(std::size_t index, message::SyncStatus::Reader status) {
   return true;
 }
 
-/// Incarnations are unordered, so a delayed message from the previous incarnation also causes a
-/// reset, and the next message of the current incarnation causes another reset.
+/// Forgets what the peer's previous incarnation has reported, except what reveals a rollback.
+///
+/// Incarnations are random, so it is unknown which of two is newer. A delayed message from the old
+/// one therefore also causes a reset, and the next message of the current one causes another.
 void peer_table::reset(peer_state& remote, std::uint64_t new_incarnation) const {
   peer_state fresh{.id = remote.id,
                    .role = remote.role,
@@ -108,7 +124,8 @@ void peer_table::reset(peer_state& remote, std::uint64_t new_incarnation) const 
                    .replicated_until = remote.replicated_until};
   fresh.previous_vector.merge(remote.durable_vector);
 
-  // An unreached catch-up target is dropped, because its entries may no longer exist anywhere.
+  // A starting replica waits until it has the peer's `first_contact_vector`. If it does not have
+  // these entries yet, the restart may have destroyed them, so the vector is taken anew.
   if (remote.first_contact_vector &&
       store_.records().applied().covers(*remote.first_contact_vector))
     fresh.first_contact_vector = std::move(remote.first_contact_vector);
@@ -133,13 +150,20 @@ void peer_table::update_flags(peer_state& remote, message::SyncStatus::Reader st
   else if (!remote.snapshot_offered_at)
     remote.snapshot_offered_at = now();
 
-  // An uninitialized peer already knows that it may lack entries.
+  // A peer whose full vector lacks entries that it once reported as durable has been rolled back.
+  // An uninitialized peer already knows that it may lack entries, so its history is forgotten.
   if (!remote.initialized) remote.previous_vector = {};
   if (!remote.initialized || status.getFullVector())
     remote.rolled_back =
         group_.recovers_from_rollbacks && !remote.durable_vector.covers(remote.previous_vector);
 }
 
+/// Records what the peer has acknowledged. The function passes four stages, each of which needs
+/// more:
+/// 1. The status is meant for this incarnation: its acknowledgements count.
+/// 2. The peer's full vector is known: it becomes `first_contact_vector`.
+/// 3. Both follow the same assignment: it becomes `adoption_vector`.
+/// 4. The peer serves, and neither side was rolled back: it answers a round of a read quorum.
 void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader status) const {
   remote.round = std::max(remote.round, status.getRound());
 
@@ -154,7 +178,8 @@ void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader sta
   remote.acked_round = std::max(remote.acked_round, status.getAckedRound());
   if (!remote.vector_known_since) return;
 
-  // The peer has now discarded the acknowledgements of this replica's earlier incarnations.
+  // The peer knows this incarnation, and so no longer counts the acknowledgements of earlier ones.
+  // Its vector therefore covers every write that it has completed with their help.
   if (!remote.first_contact_vector) remote.first_contact_vector = remote.durable_vector;
   if (!is_current(remote)) return;
   if (!remote.adoption_vector) remote.adoption_vector = remote.durable_vector;
@@ -166,6 +191,7 @@ void peer_table::update_acks(peer_state& remote, message::SyncStatus::Reader sta
   remote.answer_vector = remote.durable_vector;
 }
 
+/// Advances the two times from which the local staleness and the peer's lag are computed.
 void peer_table::update_times(peer_state& remote) const {
   // The peer reported its vector after it had received that heartbeat. If the vector is applied
   // here, this replica has all that the peer had at the time of the heartbeat.
@@ -224,7 +250,8 @@ bool peer_table::was_reachable_before_stall(const peer_state& remote) const {
   return has_stalled && was_reachable(remote, tick_due_);
 }
 
-/// An excuse needs a contact before the stall, so even endless overload hides no dead peer.
+/// If the event loop has stalled since the last tick, excuses the silence of the peers. Only a peer
+/// that was really heard before the stall is excused, so repeated stalls cannot hide a dead peer.
 void peer_table::expect_next_tick(duration interval) {
   for (auto& each : peers_)
     if (was_reachable_before_stall(each)) each.excused_at = now();
@@ -239,7 +266,7 @@ bool peer_table::is_busy(const peer_state& remote) const {
   return is_recent(node_.ports.busy_heartbeat->last_busy_at(remote.id));
 }
 
-/// Each of the two replicas may be quiescent.
+/// A question and its answer may each wait for the next heartbeat of a quiescent replica.
 duration peer_table::answer_timeout() const {
   return contact_timeout(node_.timing) + 2 * quiescent_interval();
 }
@@ -286,7 +313,7 @@ peer_table::summary peer_table::summarize() const {
     const bool is_replica = each.role == replica_role::replica;
     if (reachable && each.reports_rollback) all.rollback_reported = true;
 
-    // No acknowledged write depends on any other peer.
+    // Skip the nodes that neither are nor were replicas. No acknowledged write depends on them.
     if (!is_source(group_.assignment, each.id)) continue;
     if (reachable && is_replica) ++all.reachable;
 
@@ -312,12 +339,14 @@ peer_table::summary peer_table::summarize() const {
   return all;
 }
 
-/// A retiring peer may still have concurrent entries. A joining peer writes only after a switch,
-/// and then has the stable entries.
-///
-/// So may an abandoned directory. Suppose that nodes a and b boot without their volumes, so that no
-/// view can name their new directories and refuse the old ones. If the replicas compacted their
-/// counters meanwhile, the increments on the volume of b would count twice after its return.
+/// Stable means that no concurrent entry can arrive any more, so every possible source must count:
+/// - A retiring peer counts, because it may still have concurrent entries.
+/// - A joining peer does not. It writes only after the switch, and then has the stable entries.
+/// - A data directory that a node has left behind may return. Suppose that nodes a and b boot
+/// without
+///   their volumes, so that no cluster view can name their new directories and refuse the old ones.
+///   If the replicas compacted their counters meanwhile, the increments on the volume of b would
+///   count twice after its return. Nothing is therefore stable while a directory is not named.
 std::optional<crdt::version_vector> peer_table::compute_stable_vector() const {
   const auto view = node_.view();
   const auto is_named = [&](node_id node, std::uint64_t directory) {

@@ -27,8 +27,9 @@ void renewal_horizons::tick() {
   }
 }
 
-/// Keeps a sample until its entries are applied. Under load, a replica never has all entries of a
-/// peer at one moment.
+/// Advances the horizon of one peer. Under load, this replica never has all entries of the peer at
+/// one moment. It therefore takes a sample of the peer's vector and time, and adopts that time once
+/// the sampled entries have been applied.
 void renewal_horizons::advance(tracked_peer& known, const peer_state& remote) const {
   const auto& records = store_.records();
   known.shared_until_ms = shared_until_ms(known, remote);
@@ -50,8 +51,9 @@ void renewal_horizons::advance(tracked_peer& known, const peer_state& remote) co
     known.pending = sample{remote.incarnation, remote.applied_vector, remote.horizons};
 }
 
-/// This replica sends entries to a peer until the peer is unreachable, and cannot know whether the
-/// last ones have arrived.
+/// Returns the timestamp of the newest version that the peer may have received. While the peer is
+/// in touch, that is the newest local one. The same holds at the moment when it becomes
+/// unreachable, because this replica cannot know whether the last entries have arrived.
 std::int64_t renewal_horizons::shared_until_ms(const tracked_peer& known,
                                                const peer_state& remote) const {
   const bool is_sharing =

@@ -1,3 +1,13 @@
+// The gate keeps one state for each peer, and is open if no peer holds it closed:
+//
+// | state       | holds the gate closed     | next state                                      |
+// |-------------|---------------------------|-------------------------------------------------|
+// | lost        | while awaited, or ahead   | catching_up, when the peer answers a heartbeat  |
+// | catching_up | yes                       | current, when the peer's entries are applied    |
+// | current     | no                        | lagging, if its entries stop arriving           |
+// | lagging     | yes                       | catching_up, when the overdue entries arrive    |
+//
+// Silence or a restart of the peer, and a pause of this process, lead from any state to `lost`.
 #include "actors/replication/multi_writer/log_exchange/work_gate.hpp"
 
 #include <algorithm>
@@ -30,8 +40,10 @@ bool work_gate::check() {
   return is_open;
 }
 
-/// Suppose that all nodes restart. Node a has been off for long, and loads its short log at once.
-/// Nodes b and c need a minute for theirs, but they are not cut off.
+/// A peer that is loading is not cut off, and may have newer entries. Suppose that all nodes
+/// restart. Node a has been off for long, and loads its short log at once. Nodes b and c need a
+/// minute for theirs. If node a stopped waiting for them, it would start work on its outdated
+/// records.
 void work_gate::on_peer_occupied(node_id peer) {
   const auto found = contacts_.find(peer);
   if (found == contacts_.end()) return;
@@ -40,9 +52,10 @@ void work_gate::on_peer_occupied(node_id peer) {
     known.awaited_until = now() + silent_peer_wait_max;
 }
 
+/// Treats all peers as lost if this process has been paused since the last check.
+///
 /// The monotonic clock of a frozen virtual machine may stand still, so a leap of the cluster time
-/// also counts as a pause. Short pauses in quick succession are slow handlers. If each of them
-/// closed the gate, a busy node would never fire a timer.
+/// also counts as a pause.
 void work_gate::detect_pause() {
   // A pause is the time by which this check is later than expected, on either clock.
   const auto time_ms = node_.cluster_time_ms();
@@ -52,6 +65,8 @@ void work_gate::detect_pause() {
   const auto pause = std::max<duration>(elapsed, leap) - check_interval_;
   if (pause <= contact_timeout(node_.timing)) return;
 
+  // Short pauses in quick succession are slow handlers. If each of them closed the gate, a busy
+  // node would never fire a timer.
   const auto handler_max = node_.timing.request_timeout;
   const bool is_repeated = paused_at_ > now() - elapsed - handler_max;
   paused_at_ = now();
@@ -62,8 +77,10 @@ void work_gate::detect_pause() {
   for (auto& [id, known] : contacts_) lose(known, wait);
 }
 
-/// A replica that knows of missing entries waits for the peer even if `wait` is 0. A link that
-/// fails briefly during the catch-up would otherwise open the gate.
+/// Marks the peer as lost, and keeps the gate closed for `wait` unless the peer returns sooner.
+///
+/// If entries of the peer are known to be missing, the full `silent_peer_wait_max` applies. A link
+/// that fails briefly during the catch-up would otherwise open the gate.
 void work_gate::lose(peer_contact& known, duration wait) const {
   if (known.state == contact::catching_up || known.state == contact::lagging)
     wait = silent_peer_wait_max;
@@ -78,11 +95,11 @@ bool work_gate::update(peer_contact& known, const peer_state& remote) const {
   // A restart and a silence both end the contact.
   if (known.incarnation != remote.incarnation) {
     known.incarnation = remote.incarnation;
-    lose(known, {});
+    lose(known, /*wait=*/{});
     known.fresh_heartbeat = 1;  // A new incarnation has no old messages on their way.
   }
   const bool is_in_touch = peers_.is_in_touch(remote);
-  if (!is_in_touch && known.state != contact::lost) lose(known, {});
+  if (!is_in_touch && known.state != contact::lost) lose(known, /*wait=*/{});
 
   // The peer is back once it answers a heartbeat from after the loss. An older status may have been
   // waiting in a socket, and says nothing about the present.

@@ -60,8 +60,9 @@ executed_requests::request_state executed_requests::state_of(
   }
 
   // The request is unknown. If it is old enough, its outcome may have been evicted.
-  const bool any = evicted_until_ > crdt::hlc_timestamp{};
-  return any && first_sent_at <= evicted_until_ ? request_state::evicted : request_state::fresh;
+  const bool has_evicted = evicted_until_ > crdt::hlc_timestamp{};
+  const bool may_be_evicted = has_evicted && first_sent_at <= evicted_until_;
+  return may_be_evicted ? request_state::evicted : request_state::fresh;
 }
 
 }  // namespace understudy::multi_writer

@@ -1,3 +1,13 @@
+// execute() passes each request of a batch through three functions:
+//
+// 1. execute_once() answers a retry within the client's session with the recorded outcome.
+// 2. execute_fresh() does the same for a retry under an idempotency key, from any session.
+// 3. run_handler() runs the handler, checks the limits, and writes the changes as a log entry.
+//
+// Each returns the id of the request's entry, or none. encode_result() then builds the reply
+// frames. They carry the *session token*, a version vector that covers what the batch has read and
+// written. The client sends the token with its next batch, so that another replica can wait for
+// these entries.
 #include "actors/replication/multi_writer/requests/request_executor.hpp"
 
 #include "actors/replication/multi_writer/requests/tracking_view.hpp"
@@ -135,7 +145,9 @@ executed_batch request_executor::execute(request_slice& slice, const execute_opt
   if (!batch.reject_all)
     batch.marker_reason = marker_reason(store_.records().get(restore_marker_key).value);
 
-  // New entries get later timestamps than the first attempt, on which executed_requests relies.
+  // executed_requests assumes that the entry of a request is newer than the request's first
+  // attempt. Advance the clock to make that true, and drop the outcomes that the client has
+  // received.
   store_.clock().observe({requests.getFirstSentAt()});
   store_.requests().advance(batch.session(), {requests.getFirstPending()});
 
@@ -143,7 +155,8 @@ executed_batch request_executor::execute(request_slice& slice, const execute_opt
   auto replies = execute_requests(batch, slice);
   if (replies.empty()) return result;
 
-  // A new entry stands for all that the batch has read. Without one, the token must name that.
+  // A replica that has a new entry of this batch also has all that the batch has read, because
+  // entries are applied in causal order. Without a new entry, the token must name what was read.
   if (!result.read_index.is_none() && (result.written.none() || batch.repeated))
     batch.token.merge(store_.vector_through(result.read_index));
   if (!result.written.none()) {
@@ -151,7 +164,8 @@ executed_batch request_executor::execute(request_slice& slice, const execute_opt
     result.written_at = node_.ports.clock->now();
   }
 
-  // A majority that stores a new entry also stores all versions that the batch has read.
+  // For the same reason, a reply that waits for a majority to store a new entry need not also wait
+  // for the versions that the batch has read.
   if (!result.written.none() && !batch.repeated && options.required.level != acknowledgement::async)
     result.read_index = {};
 
@@ -176,8 +190,8 @@ std::vector<request_reply> request_executor::execute_requests(batch_context& bat
     batch.replied_bytes += reply.body.size();
     if (reply.sequence.is_none()) replies.pop_back();
 
-    // An entry's context covers all versions that its handler saw. A repeated reply may name an
-    // older entry, which must not replace a newer one of the same origin.
+    // Add the entry to the token, and note it as the one that the reply waits for. A repeated reply
+    // may name an older entry, which must not replace a newer one of the same origin.
     batch.token.advance_to(entry);
     auto& written = batch.result.written;
     if (!entry.none() && (entry.origin != written.origin || entry > written)) written = entry;
@@ -195,7 +209,8 @@ void request_executor::encode_result(batch_context& batch, std::vector<request_r
     unstable.encode(token);
   reply_batch_header header{batch.session(), {}, options.staleness, token};
 
-  // Replicas send no WriteAck for an old entry, so the node counts the copies of a repeated reply.
+  // A client that counts its own quorum relies on the WriteAcks that replicas send for new entries.
+  // None will come for the old entry of a repeated reply, so the node counts those copies itself.
   if (batch.repeated) result.required.counted_by_client = false;
   if (result.required.counted_by_client && !result.written.none())
     header.awaited = {group_.required_acks(options.required.level), result.written.origin.value,
@@ -240,7 +255,10 @@ crdt::dot request_executor::execute_once(batch_context& batch, const request_rea
   // A retry gets the outcome of the first attempt.
   auto& known = store_.requests();
   switch (known.state_of(batch.session(), reply.sequence, {batch.requests.getFirstSentAt()})) {
-    case request_state::acknowledged: reply.sequence = {}; return {};
+    case request_state::acknowledged:
+      // The client already has the outcome, and needs no reply.
+      reply.sequence = {};
+      return {};
     case request_state::executed:
       return repeat_reply(batch, *known.find(batch.session(), reply.sequence), reply);
     case request_state::evicted:
@@ -259,6 +277,7 @@ crdt::dot request_executor::execute_once(batch_context& batch, const request_rea
   return entry;
 }
 
+/// Executes a request that is new to its session, unless its idempotency key shows an earlier run.
 crdt::dot request_executor::execute_fresh(batch_context& batch, const request_reader& request,
                                           request_reply& reply) {
   request_metadata idempotency;
@@ -284,7 +303,8 @@ crdt::dot request_executor::execute_fresh(batch_context& batch, const request_re
   return run_handler(batch, request, idempotency, reply);
 }
 
-/// The earlier execution may not be durable yet, so the reply waits like a new reply.
+/// Answers with the outcome `before` of an earlier attempt. That attempt may not be durable yet, so
+/// the reply waits for its quorum like a new one.
 crdt::dot request_executor::repeat_reply(batch_context& batch,
                                          const executed_requests::outcome& before,
                                          request_reply& reply) const {
@@ -299,17 +319,24 @@ crdt::dot request_executor::repeat_reply(batch_context& batch,
   return before.entry;
 }
 
-/// `idempotency` has the key and the fingerprint of the request, if the request has a key.
+/// Runs the handler, and turns its changes into an entry. `idempotency` has the key and the
+/// fingerprint of the request, if the request has a key. Each step but the last may reject:
+/// 1. Check that the partition accepts the request now.
+/// 2. Run the handler, and check its changes against the limits.
+/// 3. Return early if the request needs no entry.
+/// 4. Prepare the entry's metadata.
+/// 5. Write the entry.
 crdt::dot request_executor::run_handler(batch_context& batch, const request_reader& request,
                                         const request_metadata& idempotency,
                                         request_reply& reply) try {
+  // 1. A restore or a freeze blocks the partition, and an outdated replica must not start work.
   auto& view = batch.view;
   view.reset();
   if (auto refusal = reject_for_marker(batch.marker_reason, request))
     return reject(reply, std::move(*refusal));
   if (starts_work(request) && !may_start_work_()) return reject(reply, outdated_rejection(node_));
 
-  // The handler's changes stay in the view, so each check below can still discard them.
+  // 2. The handler's changes stay in the view, so each check below can still discard them.
   const auto bytes_max = group_.limits.request_bytes;
   auto ran = handler_times_.run([&] {
     return execute_within_memory(group_.service, request, view, node_,
@@ -325,8 +352,9 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
           check_replicas_room(node_, group_, view, request.getType(), batch.options.required.level))
     return reject(reply, std::move(*refused));
 
-  // A write under an idempotency key gets an entry even if it changed nothing. Otherwise a retry of
-  // a DEL that found no record could run at another replica, after a later SET.
+  // 3. A request without changes needs no entry, unless it is a write under an idempotency key.
+  // Suppose that a DEL finds no record, and a SET follows. Without an entry, another replica would
+  // not recognize a retry of the DEL, and would delete the new record.
   const bool needs_entry = request.getIdempotencyKey() != 0 && !is_repeatable(view, request) &&
                            !store_.log().is_full() && !batch.options.read_only;
   if (needs_entry && batch.options.reject_deletes)
@@ -336,7 +364,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
     return {};
   }
 
-  // The request will get an entry, which needs room for its key and a copy of its body.
+  // 4. The entry needs room for the idempotency key, and a copy of the request's body.
   if (idempotency.idempotency_key != 0) {
     const bool is_delete = view.has_changes() && view.counts_as_delete();
     if (auto refused = check_key_room(
@@ -362,6 +390,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
                                   .reply = kept_reply(ran.reply),
                                   .owner = request.getUser()};
 
+  // 5. Peers with a full disk receive the log up to the last delete, so note its position.
   if (view.has_changes() && view.counts_as_delete()) last_delete_index_ = store_.log().next_index();
   const auto entry = store_.write(view, &metadata);
   reply.body = std::move(ran.reply);
@@ -382,9 +411,9 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
     return rejection{message::Reason::UNPROCESSABLE, too_large_message(bytes, bytes_max)};
   if (!view.has_changes()) return std::nullopt;
 
-  // A snapshot chunk holds whole slots, so a slot must not outgrow the memory for one chunk.
-  // Messages are exempt, because one message must not block its channel, and so is an operator who
-  // parks them.
+  // A snapshot chunk holds whole hash slots, so a slot must not outgrow the memory for one chunk.
+  // The delivery of messages between entities is exempt, because a rejected message would block all
+  // later ones in its channel. So are the requests with which an operator sets messages aside.
   const auto slot_bytes_max = 2 * group_.limits.request_bytes;
   const bool is_exempt = type == capnp::typeId<message::OutboxRequest>() ||
                          type == capnp::typeId<message::OperatorRequest>();
@@ -395,16 +424,16 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
 
   // The local disk must have the space and the time for the write.
   if (store_.log().is_full()) {
-    const bool reserve = store_.has_room(4 * bytes + 2 * entry_overhead_bytes);
-    if (!reserve || !view.counts_as_delete())
-      return disk_full_rejection("this node's disk", reserve);
+    const bool fits_reserve = store_.has_room(4 * bytes + 2 * entry_overhead_bytes);
+    if (!fits_reserve || !view.counts_as_delete())
+      return disk_full_rejection("this node's disk", /*deletes_work=*/fits_reserve);
   }
   if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes()))
     return rejection{
         message::Reason::OVERLOADED,
         "the node is overloaded: its disk cannot store further writes in time; retry later"};
 
-  // So must enough peers, as the replication pattern has judged.
+  // Enough peers must be able to store the write too. The replication pattern has decided that.
   if (!batch.options.reject_writes) return std::nullopt;
   return view.counts_as_delete() ? batch.options.reject_deletes : batch.options.reject_writes;
 }
@@ -431,7 +460,8 @@ bool request_executor::run_periodic_task(const service::periodic_task& task,
   }
 
   // Under pressure, skip this run. The task comes again after its interval.
-  if (check_replicas_room(node_, group_, view, 0, acknowledgement::async)) return false;
+  if (check_replicas_room(node_, group_, view, /*request_type=*/0, acknowledgement::async))
+    return false;
   if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes())) return false;
   if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);
   return ran.has_more;

@@ -42,7 +42,8 @@ class proxy_actor final : public node_actor {
     table.add(transfer_rejection_handler(*this, group_));
     table.add(on_frame<message::SubmitBatch>([this](const frame& request, from_type from) {
       opened_frame opened{request};
-      (void)router_->route(request, opened.body<message::SubmitBatch>(), from, false);
+      (void)router_->route(request, opened.body<message::SubmitBatch>(), from,
+                           /*prefers_local_read=*/false);
     }));
     table.add(on_frame<message::OpenSession>([this](const frame& request, from_type from) {
       (void)router_->route_session(request, from);

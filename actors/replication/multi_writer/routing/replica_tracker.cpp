@@ -1,3 +1,11 @@
+// The sections of this file are:
+//
+// 1. Selection: which replica executes this node's requests, given what is known.
+// 2. Updates of that knowledge, from the heartbeat monitor and from the replicas' reports.
+// 3. Subscriptions: a *watch* asks a replica for its state now, and for every later change.
+//
+// *Liveness* is the monitor's opinion of a node. *Readiness* is a replica's report about itself. An
+// *incarnation* is the random id of one run of a replica, and 0 means that none is running.
 #include "actors/replication/multi_writer/routing/replica_tracker.hpp"
 
 #include "runtime/node/cluster/link_table.hpp"
@@ -24,7 +32,9 @@ replica_tracker::replica_status* replica_tracker::find(node_id node) {
 
 // -- Selection
 
-/// Skips a replica at the monitor's early warning, because a wrong warning costs nothing here.
+/// Returns the replicas on nodes that are alive. A node is left out as soon as the heartbeat
+/// monitor has doubts about it, because a false alarm only makes another replica execute the
+/// requests.
 std::vector<replica_candidate> replica_tracker::candidates() const {
   std::vector<replica_candidate> all;
   for (const auto& each : replicas_) {
@@ -99,7 +109,8 @@ void replica_tracker::on_assignment_changed() {
     const auto* known = find(each);
     next.push_back(known != nullptr ? *known : replica_status{each});
 
-    // The monitor reports only changes, so a node that is already alive must be asked from here.
+    // A node that enters the assignment must be asked for its state. That normally happens when the
+    // monitor reports it as alive, but no such report will come for a node that is already alive.
     if (known != nullptr || std::ranges::count(alive_nodes_, each) == 0) continue;
     next.back().liveness = node_state::alive;
     added.push_back(each);

@@ -1,3 +1,10 @@
+// The router has two tasks, one per section:
+//
+// 1. It tells the node's clients which replica is the *executor*, the one that runs their new
+//    requests. Every event ends in update(), which sends a *notice* if that answer has changed.
+// 2. It routes the frames that arrive: to the local replica, or once to another node.
+//
+// An *incarnation* is the random id of one run of a replica. A client names it in each write.
 #include "actors/replication/multi_writer/routing/request_router.hpp"
 
 #include "actors/replication/replica/requests/replies.hpp"
@@ -69,9 +76,10 @@ void request_router::on_assignment_changed() {
   update();
 }
 
-/// A client without an executor subscribes again, and so finds the actor's successor.
+/// Tells the clients that there is no executor. They then subscribe again, and so find the actor
+/// that replaces this one.
 void request_router::on_exit() {
-  tracker_.set_local(0, readiness::UNAVAILABLE);
+  tracker_.set_local(/*incarnation=*/0, readiness::UNAVAILABLE);
   watchers_.notify(
       {.graceful = true, .routing = replica_routing{.replicas = tracker_.running_replicas()}});
 }
@@ -81,7 +89,8 @@ void request_router::update() {
   const auto& node = self_.node();
   if (!executor().is_none()) last_routed_at_ = self_.now();
 
-  // A change is graceful unless the previous executor has crashed.
+  // Build the new notice from the tracker. The change is graceful unless the previous executor has
+  // crashed; executor() still returns that one while the arguments are evaluated.
   auto previous = std::exchange(
       notice_, {.leader = tracker_.first_replica(),
                 .graceful = !tracker_.has_crashed(executor()),
@@ -112,6 +121,7 @@ void request_router::update() {
   if (has_changed) watchers_.notify(notice_);
 }
 
+/// Keeps a timer running while there is no executor, or the tracker has messages to repeat.
 void request_router::schedule_tick() {
   const bool has_executor = !executor().is_none();
   const bool needs_tick = !has_executor || tracker_.needs_tick();
@@ -145,7 +155,8 @@ bool request_router::route(const frame& request, message::SubmitBatch::Reader ba
   if (named.is_none()) {
     watchers_.add(from, notice_);  // The client lacks the routing.
   } else if (named.node != here) {
-    // A coordinating client has already sent the batch to all replicas.
+    // A client that counts its own quorum has already sent the batch to all replicas. Forwarding it
+    // to no node sends nothing, but still renews the tracker's subscriptions.
     forward(batch.getClientCoordinates() ? node_id{} : named.node, request, from);
   } else if (local_.incarnation != 0) {
     // The batch names this node. While the store opens, it is dropped, and the client retries.
@@ -170,16 +181,17 @@ void request_router::forward(node_id to, const frame& request, const sender& fro
   update();
 }
 
-/// The named incarnation may have executed the batch, and its deduplication table is gone.
+/// Answers a batch that names an earlier incarnation of the local replica. That incarnation may
+/// have executed the batch, but its table of executed requests is gone, so the outcome is unknown.
 void request_router::reply_restarted(message::SubmitBatch::Reader batch, const sender& from) {
   const auto& node = self_.node();
   std::vector<request_reply> replies;
   for (const auto each : batch.getRequests())
-    replies.push_back({{each.getSequence()},
-                       message::Outcome::UNKNOWN,
-                       message::Reason::UNREACHABLE,
-                       replica_lost_text,
-                       {}});
+    replies.push_back({.sequence = {each.getSequence()},
+                       .outcome = message::Outcome::UNKNOWN,
+                       .reason = message::Reason::UNREACHABLE,
+                       .text = replica_lost_text,
+                       .body = {}});
   for (const auto& each :
        encode_replies({node.id, self_.key()}, from, {}, {{batch.getSession()}, {}, {}},
                       std::move(replies), group_.limits.frame_bytes / 4))

@@ -1,3 +1,9 @@
+// The sections follow the three steps in the header. All member functions run in the replica's
+// actor. Only block_source::read_block() and check_space_for_copy() run on the executor.
+//
+// The merge is a loop of callbacks: merge_next_block() starts a read, and on_block_read() merges
+// the block and calls merge_next_block() again. While the log's disk is behind, the loop rests
+// until on_durable(). It ends in end_merge().
 #include "actors/replication/multi_writer/snapshots/snapshot_fetcher.hpp"
 
 #include "messages/text.hpp"
@@ -125,7 +131,8 @@ void snapshot_fetcher::send_request() {
                                                    });
 }
 
-/// A plain probe does not count as progress, because probes also pass a link that drops chunks.
+/// The source also sends probes, which are chunks without bytes. They can pass a link that drops
+/// the large chunks, so they keep the transfer alive only if they say that the source is waiting.
 void snapshot_fetcher::handle_chunk(message::SnapshotChunk::Reader chunk, node_id from) {
   if (source_.is_none() || from != source_) return;
   if (chunk.getIsWaiting() || (chunk.getBytes().size() > 0 && chunk.getOffset() > 0))

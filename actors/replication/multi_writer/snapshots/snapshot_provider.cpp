@@ -81,12 +81,17 @@ void snapshot_provider::record_progress(transfer& current) const {
   current.log_bytes_then = store_.log().appended_bytes();
 }
 
-/// An installed snapshot pins the log until the receiver also has the entries that clients wrote
-/// during the transfer. Otherwise a receiver behind a narrow link needs one snapshot after another.
+/// A transfer *pins* the log: it keeps the entries that the receiver needs from being compacted.
+/// The pin outlasts the upload, until the receiver also has the entries that clients wrote
+/// meanwhile. Otherwise a receiver behind a narrow link would need one snapshot after another.
 ///
-/// A receiver that does not advance must not fill the sender's disk. The pin therefore ends once
-/// the receiver's lag has not shrunk for the stall timeout. A transfer may pause for longer, for
-/// the budget or the merge, and ends only if the log has meanwhile outgrown a new snapshot too.
+/// But a receiver that does not advance must not fill this node's disk. The transfer therefore
+/// ends:
+/// - During the upload, if the receiver is silent. It also ends if it has been stuck for the stall
+///   timeout, and the log has meanwhile grown by more than a new snapshot would take. Being stuck
+///   alone is no reason, because a transfer may wait for the budget or for the merge.
+/// - After the upload, if the receiver has caught up, cannot catch up, or has not reduced its lag
+///   for the stall timeout.
 bool snapshot_provider::renew(node_id receiver, transfer& current, const peer_table& peers) const {
   if (is_paused_for(receiver)) return false;
   const bool is_stuck = self_.now() - current.advanced_at > self_.node().timing.stall_timeout;

@@ -1,3 +1,6 @@
+// The stream is a header, blocks of records, blocks of log entries, and a footer. read() serves the
+// current block, and produces the next one when the receiver asks for the offset at which it
+// starts. The cursor for that offset says which of the three kinds of block is due.
 #include "actors/replication/multi_writer/snapshots/snapshot_stream.hpp"
 
 #include <algorithm>
@@ -15,12 +18,14 @@ snapshot_stream::snapshot_stream(store& local_store, const replica_limits& sizes
   // The first block follows the header. Pending entries must be in the log before it is searched.
   store_.flush_batch();
   first_needed_ = first_entry_to_send();
-  cursors_[snapshot_header_bytes] = {0, first_needed_};
+  cursors_[snapshot_header_bytes] = {.slot = 0, .next_entry = first_needed_};
 }
 
-/// Returns the index of the first log entry that the receiver already has. Only later entries can
-/// have seen the writes that the receiver made while it was disconnected. Ignores the log before an
-/// installed snapshot, because the log lacks the entries inside that snapshot.
+/// Returns the log index from which the stream includes entries: that of the first record that the
+/// receiver already has. An entry can have seen a write of the receiver only if it follows that
+/// write in the log, so earlier entries are of no use for finding the receiver's lost writes.
+///
+/// The search starts after the last installed snapshot, whose entries the log does not hold.
 log_index snapshot_stream::first_entry_to_send() const {
   const auto& directory = store_.log().directory();
   auto index = std::max(directory.first(), directory.last_installed().next());
@@ -32,6 +37,7 @@ log_index snapshot_stream::first_entry_to_send() const {
 }
 
 void snapshot_stream::read(std::uint64_t offset, snapshot_upload::chunk_callback callback) {
+  // The first chunk is the file's header.
   if (offset == 0) {
     std::string header;
     encode_snapshot_header(id_, header);
@@ -39,8 +45,9 @@ void snapshot_stream::read(std::uint64_t offset, snapshot_upload::chunk_callback
     return;
   }
 
-  // A block holds whole records with all their siblings, and so can exceed a frame. The pause after
-  // a chunk, which the rate limit requires, must stay well below the receiver's timeout.
+  // Serve the current block in chunks. A block holds whole records with all their siblings, and so
+  // can exceed a frame. A chunk also takes at most one second at the rate limit, so that the pause
+  // after it stays well below the receiver's timeout.
   const auto bytes_max = std::min<std::size_t>(
       {2 * limits_.snapshot_chunk_bytes, limits_.frame_bytes / 2, limits_.snapshot_rate.get()});
   const bool is_in_block = offset >= block_offset_ && offset - block_offset_ < block_.size();
@@ -103,6 +110,7 @@ void snapshot_stream::read_entries(std::uint64_t offset, cursor position,
                     });
 }
 
+/// Makes a block of the records from `position.slot` on.
 void snapshot_stream::make_records_block(std::uint64_t offset, cursor position) {
   std::string payload;
 
@@ -122,6 +130,7 @@ void snapshot_stream::make_records_block(std::uint64_t offset, cursor position) 
   set_block(offset, snapshot_block_kind::log_records, payload, position);
 }
 
+/// Makes a block of the log records `read`, as far as they belong to the stream.
 void snapshot_stream::make_entries_block(std::uint64_t offset, cursor position,
                                          const std::vector<log_entry>& read) {
   std::string payload;

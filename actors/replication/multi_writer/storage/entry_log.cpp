@@ -1,3 +1,15 @@
+// The change log's vote record, which has an epoch and a candidate, holds the state of the
+// directory:
+//
+// | candidate | epoch                      | meaning                                          |
+// |-----------|----------------------------|--------------------------------------------------|
+// | set       | any                        | initialized                                      |
+// | none      | 0                          | new                                              |
+// | none      | below `directory_id_min`   | was initialized, and no longer is                |
+// | none      | `directory_id_min` or more | uninitialized, and the epoch is the directory id |
+//
+// A move records the id of the directory into which a joining node has copied the records, so that
+// it can tell this directory from a later, empty one.
 #include "actors/replication/multi_writer/storage/entry_log.hpp"
 
 #include "runtime/service/crdt/varint.hpp"
@@ -13,7 +25,7 @@ namespace {
 constexpr epoch only_epoch{1};
 /// An epoch may only increase, so a new directory id adds a random number of at least this size.
 constexpr std::uint64_t directory_id_min = std::uint64_t{1} << 44;
-/// Set in the id of a directory that was initialized after a move had given it the id.
+/// Set in the id of a directory that has been initialized since a move gave it an id.
 constexpr std::uint64_t was_initialized_flag = std::uint64_t{1} << 62;
 
 }  // namespace

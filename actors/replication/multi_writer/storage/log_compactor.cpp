@@ -23,8 +23,12 @@ bool log_compactor::is_disk_tight() const {
 bool log_compactor::would_free_space() const {
   if (!is_disk_tight()) return false;
 
-  // The new snapshot is estimated as the previous one plus the change of the data since then, with
-  // a margin of about 3 %. The segment in which a snapshot begins is not freed.
+  // A snapshot frees space if the sealed segments that it replaces are larger than it is. Estimate:
+  //
+  //   new snapshot = previous snapshot + data now - data at the previous snapshot
+  //
+  // Add a margin of about 3 %, and the segment in which the snapshot begins, which is not freed.
+  // The subtrahend stands on the other side of the comparison, because the numbers are unsigned.
   const auto size = store_.records().usage().bytes + snapshot_.bytes;
   const auto cost = size + size / 32 + limits_.log.segment_bytes;
   return cost < store_.log().changes().sealed_bytes() + data_at_snapshot_;
@@ -105,7 +109,7 @@ void log_compactor::snapshot_if_fits() {
     if (!store_.has_room(2 * bytes)) return;  // Half of the space stays reserved for deletes.
   } while (slot != 0);
 
-  snapshot_ = {0, log.next_index(), {}, bytes};
+  snapshot_ = {.next_slot = 0, .first = log.next_index(), .last = {}, .bytes = bytes};
   for (auto& each : chunks) log.append(std::move(each));
   snapshot_.last = log.last_index();
   last_attempt_index_ = log.last_index();
@@ -118,7 +122,7 @@ void log_compactor::compact() {
   if (!snapshot_.last.is_none() && log.changes().synced_index() >= snapshot_.last) {
     synced_snapshot_ = snapshot_.first;
     reserved_space_.reset();
-    snapshot_ = {0, {}, {}, snapshot_.bytes};
+    snapshot_ = {.next_slot = 0, .first = {}, .last = {}, .bytes = snapshot_.bytes};
   }
   if (synced_snapshot_.is_none()) return;
 

@@ -1,3 +1,14 @@
+// recover() reads the log in two passes:
+//
+// 1. first_pass() merges the replica's own snapshot chunks, and applies each entry whose
+//    dependencies are present. The records of a peer's snapshot count only if their *marker*
+//    follows, which shows that the snapshot was complete. At the marker, the pass goes back and
+//    merges their chunks.
+// 2. second_pass() applies the entries that had to wait, and those inside the peers' snapshots.
+//    Entries that are already applied are duplicates, and change nothing.
+//
+// Every log record but a local entry batch begins with one byte that names its type. substr(1)
+// skips that byte.
 #include "actors/replication/multi_writer/storage/log_replayer.hpp"
 
 #include "runtime/service/crdt/varint.hpp"
@@ -37,8 +48,9 @@ result<log_directory> log_replayer::recover(const change_log& log) {
                            [this](const log_entry& each) { return second_pass(each); });
   if (!read) return read.error();
 
-  // Only a snapshot allows compaction. Otherwise the log's first segments were lost, and the later
-  // entries need not depend on the lost ones.
+  // A log may begin late only because it was compacted, which needs a whole snapshot. Without one,
+  // its first segments were lost. The replay alone would not notice that, because the later entries
+  // need not depend on the lost ones.
   if (log.first_index() > log_index{1} && own_snapshot_ != snapshot_extent::whole)
     return failure{errc::corrupted, "the change log begins at entry " +
                                         to_string(log.first_index()) +
@@ -99,7 +111,9 @@ status log_replayer::install_received_snapshot(const change_log& log, const log_
   });
 }
 
-/// A snapshot's chunks are in the order of their slots, and an interrupted snapshot starts again.
+/// Notes whether the log holds a whole local snapshot. The chunks are written in the order of their
+/// slots, and an interrupted snapshot starts again at slot 0. It is therefore enough to see a chunk
+/// with the first slot, and later one with the last.
 void log_replayer::track_own_snapshot(std::string_view record) {
   const auto [begin, end] = crdt::slots_of_chunk(record.substr(1));
   if (own_snapshot_ == snapshot_extent::none && begin == 0) own_snapshot_ = snapshot_extent::begun;
@@ -157,6 +171,7 @@ status log_replayer::merge_chunk(std::string_view record) {
   return done{};
 }
 
+/// Applies the entries of `batch` whose dependencies are present, and skips the others.
 result<log_replayer::replayed_batch> log_replayer::replay_batch(std::string_view batch) {
   replayed_batch found;
   std::vector<crdt::conflict> conflicts;

@@ -1,3 +1,15 @@
+// The records change in four ways:
+//
+// 1. Recovery. open() checks the files, and replays the log into empty records.
+// 2. Local entries. write() applies one at once, and flush_batch() later logs it.
+// 3. Remote entries. apply_remote_batch() applies and logs a peer's batch.
+// 4. A peer's snapshot, between begin_merge() and end_merge().
+//
+// Each change also updates two things. The *change feed* tells watchers and exports about it. The
+// table `changed_at_` tells a reader how much of the log must be durable before it may reply.
+//
+// An *origin* is the random id under which one run of a replica writes. A *dot* is an origin and an
+// entry number. The *context* of an entry covers the entries that its writer had applied.
 #include "actors/replication/multi_writer/storage/store.hpp"
 
 #include "actors/replication/multi_writer/storage/log_replayer.hpp"
@@ -132,7 +144,8 @@ status store::recover(const ports& node_ports, const group& replica_group) {
 /// Updates the derived state after recovery or a snapshot install, which change many records
 /// without revealing the individual requests.
 void store::reset_after_merge() {
-  // New writes must be newer than all merged ones, and unknown retries may have been executed.
+  // New writes must be newer than all merged ones. And if the merged entries include requests that
+  // this replica executed, their outcomes are unknown now, so their retries must be rejected.
   clock_.observe(records_.latest_timestamp());
   if (may_have_merged_own_entries()) requests_.mark_evicted_until(records_.latest_timestamp());
 
@@ -142,7 +155,8 @@ void store::reset_after_merge() {
   changed_at_.fill(baseline_index_);
 }
 
-/// The entries of other nodes cannot belong to a request that a client has sent to this replica.
+/// Returns true if the recovery or the merge may have added entries that this node wrote. Only
+/// those can belong to a request that a client will retry at this replica.
 bool store::may_have_merged_own_entries() const {
   if (!merge_) return true;  // Recovery replays the entries of earlier incarnations.
 
@@ -173,8 +187,11 @@ void store::announce_changes(const crdt::entry& next) {
       feed_->before_change(each.key);
 }
 
-/// Reports the values that a read returns after `applied`, which may be those of a concurrent write
-/// that wins. A clear spares concurrent writes, and is therefore reported as a reset.
+/// Tells the change feed about the records that `applied` has changed. The feed gets the values
+/// that a read now returns, which may be those of a concurrent write that wins.
+///
+/// A clear spares concurrent writes, so its effect cannot be described as a change. Suspending and
+/// resuming the feed reports a reset instead.
 void store::publish_changes(const crdt::entry& applied) {
   if (feed_ == nullptr || !feed_->is_observed()) return;
   std::vector<record_bytes> values;  // Owns the bytes to which `changes` point.
@@ -202,6 +219,7 @@ crdt::version_vector store::vector_through(log_index index) const {
   return index < directory.last() ? directory.vector_before(index.next()) : records_.applied();
 }
 
+/// Notes that the records of `applied` were changed at the log position `index` (see changed_at()).
 void store::index_changes(const crdt::entry& applied, log_index index) {
   for (const auto& each : applied.changes)
     if (each.kind == crdt::change_kind::clear)
@@ -231,6 +249,7 @@ crdt::dot store::write(const crdt::request_view& view, const request_metadata* m
   return entry_.id;
 }
 
+/// Prepares `entry_` as the next local entry, except for its changes.
 void store::start_entry(std::int64_t now_ms) {
   // The low bit keeps the random origin from being 0, which means none.
   if (origin_.none()) origin_ = {random_->next() | 1};
@@ -298,7 +317,8 @@ store::apply_result store::apply_remote_batch(entry_bytes batch,
     outcome.last = id;
     outcome.blocked = *applied == crdt::apply_outcome::missing_dependencies;
     if (*applied == crdt::apply_outcome::applied) {
-      // Log the batch early, so that the disk works while the other entries are applied.
+      // If the whole batch is certain to apply, log it now, so that the disk works while the other
+      // entries are applied. `all` is set only for the first entry.
       if (all.size() > 1 && records_.can_apply_rest(all))
         log_->append(batch, {id.origin, id.number, all.back().id.number});
       on_remote_entry(next, index);
@@ -325,8 +345,9 @@ void store::on_remote_entry(const crdt::entry& remote, log_index index) {
   publish_changes(remote);
   if (const auto metadata = decode_metadata(remote.metadata))
     requests_.record_entry(remote.id, remote.timestamp, *metadata);
-  // A previous incarnation on this node created the entry, and the disk lost the entry. A retry of
-  // the entry's request cannot be recognized.
+
+  // An entry of this node that arrives from a peer was written before a restart, and the local disk
+  // has lost it. A retry of its request would look new, so such old retries must be rejected.
   if (remote.node == node_)
     requests_.mark_evicted_until(remote.timestamp);
   else

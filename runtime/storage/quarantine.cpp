@@ -1,3 +1,12 @@
+// A quarantine passes three steps:
+//
+// 1. quarantine_replica() stores the state, creates the *pending mark*, and renames the
+//    directories. After a crash, finish_quarantine() finds the mark and repeats the renames.
+// 2. conclude_quarantine() stores the final state, once the replica has been rebuilt.
+// 3. remove_replaced_quarantines() deletes the files, at the latest before the next quarantine.
+//
+// A *part* is one of the replica's three directories. A *mark* is an empty file whose name carries
+// the information.
 #include "runtime/storage/quarantine.hpp"
 
 #include "runtime/storage/log/log_files.hpp"
@@ -80,7 +89,8 @@ status move_into_quarantine(disk& storage, const quarantine& files) {
   return storage.sync_directory(files.directory);
 }
 
-/// The log goes last, because its directory holds the state.
+/// Deletes the directories of `files`. The log's directory holds the state `replaced`, so it goes
+/// last: after a crash halfway, the rest is still known to be deletable.
 status remove_quarantine(disk& storage, const quarantine& files) {
   for (const auto* part : {"records", "snapshots", "log"}) {
     if (auto removed = ignore_missing(remove_tree(storage, files.path(part))); !removed)
@@ -183,7 +193,8 @@ status remove_replaced_quarantines(disk& storage, const std::string& directory) 
 }
 
 status remove_tree(disk& storage, const std::string& path) {
-  // Listing a file fails. If listing a directory fails, so does the removal of the directory.
+  // Empty a directory first. The listing fails for a file, which needs no emptying. If it fails for
+  // a directory, the removal below reports an error too. A symbolic link is not followed.
   if (const auto names = storage.list(path); names && !storage.is_link(path)) {
     for (const auto& name : *names)
       if (auto removed = remove_tree(storage, path + "/" + name); !removed) return removed;

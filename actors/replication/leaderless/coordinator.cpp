@@ -235,8 +235,8 @@ class coordinator final : public node_actor, public parent_actor {
   }
 
   void queue_request(waiting_request request, std::size_t bytes, time_point deadline) {
-    // Only a round that starts from now on finds all writes that were
-    // acknowledged before the request.
+    // Only a round that starts from now on finds all writes that were acknowledged before the
+    // request.
     request.round = round_ + 1;
     const bool is_settled = try_execute(request, now() >= deadline);
     if (is_settled) return;
@@ -347,8 +347,8 @@ class coordinator final : public node_actor, public parent_actor {
     // The client resends a read by itself when the routing changes.
     if (options.read_only && reason && reason->reason == rerouted_rejection().reason) return;
 
-    // Only the handlers know which requests write or delete, so the replica gets
-    // a verdict for each kind.
+    // Only the handlers know which requests write or delete, so the replica gets a verdict for each
+    // kind.
     options.reject_all = std::move(reason);
     if (reject_writes)
       options.reject_deletes = availability_.check_write(copies, /*only_deletes=*/true);

@@ -368,8 +368,8 @@ void replica_core::tick() {
   const auto& log = open_->data->log();
   open_->replication.tick();
 
-  // Snapshots: fetch one if the peers' logs do not suffice, serve those of
-  // others, and write our own.
+  // Snapshots: fetch one if the peers' logs do not suffice, serve those of others, and write our
+  // own.
   if (log.is_installing()) peers.clear_snapshot_offers();
   if (role() == replica_role::joining && self_.node().view()->are_moves_paused)
     open_->fetcher.pause();
@@ -609,8 +609,8 @@ void replica_core::write_snapshot() {
   if (is_disk_busy) {
     pause = self_.node().timing.leader_heartbeat;
   } else if (!log.is_full()) {
-    // Pause for as long as the chunk takes at the configured rate. A full disk
-    // keeps the whole second.
+    // Pause for as long as the chunk takes at the configured rate. A full disk keeps the whole
+    // second.
     pause *= static_cast<double>(compactor.append_chunk()) /
              static_cast<double>(group_.limits.snapshot_rate.get());
     open_->last_chunk = log.last_index();

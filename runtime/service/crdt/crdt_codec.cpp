@@ -325,8 +325,7 @@ class delta_builder {
   /// - The handler changed or added the element: overwrite its cell.
   /// - It only counted in the entry, which may be new: write a fallback.
   /// - It left the element alone, but the element is unsplit: give a set element its cell, and a
-  /// map
-  ///   entry a fallback.
+  ///   map entry a fallback.
   /// - Otherwise, write nothing.
   void update_element(const leaf* old, const leaf& now) {
     const bool has_increments = update_entry_counters(old, now);

@@ -4,9 +4,10 @@
 // 2. choose_winner() drops the versions of earlier records, and picks the newest of the others.
 // 3. drop_ended_contributions() drops the increments of earlier records.
 //
-// Why earlier records matter: a counter reaches 5 and expires at 10:00, but is not erased yet. At
-// 10:05, a client increments the same key and sets a new expiry time. The result must be 1, not 6.
-// The new record is known to be alive at 10:05, so all that expired before then has *ended*.
+// Why earlier records matter: node a increments a counter to 5, which expires at 10:00. Node b has
+// not received these increments. At 10:05, it increments the same key and sets a new expiry time.
+// After the merge, the counter must read 1, not 6. The new record is known to be alive at 10:05, so
+// all data that expired before then has *ended*.
 //
 // A *deadline* is an expiry time in which the maximum, instead of 0, means never, so that deadlines
 // compare in the natural way. A *contribution* is the sum of one writer's increments. A write is

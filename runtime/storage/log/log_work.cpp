@@ -1,3 +1,13 @@
+// Each work item has a run() function, which a background thread calls, and a member `outcome`,
+// which the log reads afterwards. The work items are, in the order of this file:
+//
+// - group_write encodes a *group*, the records of one group commit, and writes it to a segment.
+// - sync_work syncs the groups that were written without a sync.
+// - check_work verifies that a segment has not been deleted, cut or overwritten.
+// - preallocate_work and remove_work create and delete segments.
+// - read_work reads entries that are no longer in the cache.
+//
+// The *watermark* is a small file that records how far the log is synced (watermark.hpp).
 #include "runtime/storage/log/log_work.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -90,7 +100,7 @@ void group_write::run() noexcept {
 
 std::span<const std::byte> group_write::run_without_sync() noexcept {
   ensure(bytes < large_payload_bytes, bytes);
-  encode_and_write(false);
+  encode_and_write(/*syncs_target=*/false);
   return outcome ? slices_.front() : std::span<const std::byte>{};
 }
 
@@ -108,7 +118,8 @@ status group_write::write(bool syncs_target) {
   if (previous_segment)
     if (auto synced = files->sync(*previous_segment); !synced) return synced;
 
-  // If the preallocated segment is gone, failing before its first write loses no record.
+  // Before the first write to a segment, check that its file still exists. A write to a deleted
+  // file would succeed, and the records would be lost unnoticed.
   if (header)
     if (auto opened = open_whole_segment(*files, segment, capacity); !opened) return opened.error();
 
@@ -130,7 +141,8 @@ void sync_work::run() noexcept {
   outcome = files->sync(*target);
   if (!outcome) return;
 
-  // The mutex keeps a log that has been reopened from getting this instance's watermark.
+  // If the log has been reopened meanwhile, the mutex is closed, and this old instance leaves the
+  // watermark of the new one alone.
   (void)files->sync_mutex.enter([this]() -> status {
     marks->advance(end_mark);
     return done{};
@@ -153,6 +165,8 @@ void check_work::run() noexcept {
   }
 }
 
+/// Returns `corrupted` unless the segment's file is whole, and still has a valid record header at
+/// the position of an earlier write.
 status check_work::check() const {
   const auto opened = open_whole_segment(*files, segment.name, segment.capacity);
   if (!opened) return opened.error();

@@ -101,8 +101,8 @@ std::optional<record_header> decode_header(std::span<const std::byte> bytes, std
                                            std::uint64_t offset) {
   if (bytes.size() < record_header_bytes) return std::nullopt;
 
-  // The cheap checks come before the checksum, because recovery tries many
-  // offsets without a record.
+  // The cheap checks come before the checksum, because recovery tries many offsets without a
+  // record.
   const auto* data = bytes.data();
   auto kind = load_le<std::uint32_t>(data + record_field::kind);
   if (kind > 0xff || !is_known_kind(static_cast<std::uint8_t>(kind))) return std::nullopt;
@@ -165,7 +165,8 @@ std::optional<std::uint32_t> peek_format_version(std::span<const std::byte> file
   const auto* payload = file_start.data() + record_header_bytes;
   if (load_le<std::uint64_t>(payload + segment_field::magic) != segment_magic) return std::nullopt;
 
-  // If the payload has its hash with this program's version, then the version field is damaged.
+  // A bit flip in the version field must not look like a newer format. So put this program's
+  // version into a copy of the payload. If the stored hash matches then, the file has this version.
   std::array<std::byte, segment_header_payload_bytes> repaired{};
   std::memcpy(repaired.data(), payload, repaired.size());
   store_le(repaired.data() + segment_field::version, log_format_version);

@@ -1,3 +1,13 @@
+// Recovery has two steps, one for each half of this file:
+//
+// 1. scan_log() passes the records of all segments to a log_builder, which rebuilds the index and
+//    the vote. It then compares the end of the log with the watermark.
+// 2. repair_log() stores any distrust, rewrites the newest records, and removes empty segments.
+//
+// The scan tells three kinds of invalid bytes apart:
+// - A *torn tail* is the remainder of an interrupted write. It was never acknowledged.
+// - *Damage* is followed by later, valid records. The log then begins after the damage.
+// - A *lost end* held durable records, as the watermark proves. The log is then distrusted.
 #include "runtime/storage/log/recovery.hpp"
 
 #include "runtime/storage/log/corruption.hpp"
@@ -13,8 +23,8 @@ namespace {
 status check_chain(const recovered_log& log, const std::string& directory,
                    const segment_header& next) {
   if (log.segments.empty()) {
-    // Compaction deletes whole files, so a lower-numbered segment without a valid
-    // header must be corrupted.
+    // This is the first segment with records. Compaction deletes whole files, so there should be
+    // no file with a lower number. If there is one, it has lost its header.
     if (log.unused_segments.empty() || log.unused_segments.front().number == next.number)
       return done{};
     return failure{errc::corrupted, path_in(directory, log.unused_segments.front()) +
@@ -34,7 +44,8 @@ status check_chain(const recovered_log& log, const std::string& directory,
   return done{};
 }
 
-/// Rebuilds a recovered_log by replaying log records in file order.
+/// Rebuilds a recovered_log by replaying log records in file order. After damage, the builder knows
+/// neither the last index nor the vote, and learns each again from the next record that states it.
 class log_builder {
  public:
   log_builder(recovered_log& log, const std::string& directory)
@@ -74,8 +85,8 @@ class log_builder {
     log_.commit = std::min(log_.commit, log_.epochs.last());
     if (is_vote_known_) return done{};
 
-    // The damage may have taken a vote, so the log counts as a copy. The epoch is at least that of
-    // the last entry.
+    // The damage may have destroyed a vote, so the log is trusted no more than a copy from a
+    // backup. The lost vote's epoch was at least that of the last entry.
     log_.trust = log_trust::doubted;
     if (log_.vote.epoch < log_.epochs.last_epoch()) log_.vote = {log_.epochs.last_epoch(), {}};
     return done{};
@@ -111,8 +122,9 @@ class log_builder {
 
   status add_entry(const log_record& record, const entry_location& location) {
     if (!is_end_known_) {
-      // The log needs the epoch of the entry before its first one. That epoch is known only if the
-      // damage lies between two entries of one epoch.
+      // This is the first entry after damage. A log must also know the epoch of the entry before
+      // its first one. If the damage lies between two entries of one epoch, that is the same epoch,
+      // and the log can begin with this entry. Otherwise it begins with the next one.
       if (record.epoch != log_.epochs.last_epoch() || record.index <= log_.epochs.last().value)
         return begin_after(record);
       (void)begin_after({record.kind, record.index - 1, record.epoch, {}, {}});
@@ -136,7 +148,9 @@ class log_builder {
   bool is_vote_known_ = true;  ///< False from a damage until a record names the vote.
 };
 
-/// Returns the offset of the segment `name` from which a power loss may have left holes.
+/// Returns the offset of the segment `name` from which a power loss may have left holes, or
+/// `end_of_file` if there can be none. A log that syncs only periodically may have lost any of its
+/// writes after the watermark, while later ones have reached the disk.
 std::uint64_t first_possible_hole(const segment_name& name, const watermark& mark,
                                   unsynced_tail tail_state) {
   if (tail_state != unsynced_tail::lost || name.number < mark.segment.number) return end_of_file;
@@ -292,7 +306,8 @@ status remove_unused_segments(disk& storage, const std::string& directory,
 
 status repair_log(disk& storage, const std::string& directory, const recovered_log& log,
                   unsynced_tail tail_state) {
-  // The repair removes evidence, so the conclusion must be durable first.
+  // The repair erases the signs that records were lost. If a crash followed, the next scan would
+  // trust the log. So first store the distrust in the watermark.
   if (log.trust != log_trust::intact)
     if (auto noted = distrust_log(storage, directory, log.trust); !noted) return noted;
 

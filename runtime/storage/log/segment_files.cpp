@@ -101,8 +101,8 @@ result<segment_file> create_segment(disk& storage, const std::string& directory,
   auto created = preallocate(**opened, 0, bytes, mode);
   if (created) created = storage.sync_directory(directory);
   if (!created) {
-    // Free the space of the partial file. If the removal fails too, the next
-    // recovery deletes the file.
+    // Free the space of the partial file. If the removal fails too, the next recovery deletes the
+    // file.
     [[maybe_unused]] auto removed = storage.remove(path);
     return created.error();
   }

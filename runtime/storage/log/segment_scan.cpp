@@ -1,3 +1,9 @@
+// Implements scan_segment() of recovery.hpp. The scan follows the valid records from the start of
+// the file. At the first invalid one, it must decide between two explanations:
+//
+// - A crash has torn the last write. Nothing from a later write can follow, and the segment ends.
+// - The disk has damaged an old record. A later *group* (the records of one write) then follows,
+//   and the scan reports the damage and continues behind it.
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/recovery.hpp"
 
@@ -87,8 +93,8 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
       visit.on_damage(
           corrupted_at(path, scanned.end, "a damaged record is followed by valid records"));
 
-      // Damage makes the visitor doubt the vote, so repeat a vote that the
-      // damage cannot have changed.
+      // After damage, the visitor assumes that a vote may have been lost. If the damage is just one
+      // entry, it cannot have held a vote, so tell the visitor the last vote again.
       if (!is_one_entry(bytes, seed, scanned.end, *resumed)) last_vote.reset();
       if (last_vote) (void)visit.on_record(*last_vote, scanned.end);
 

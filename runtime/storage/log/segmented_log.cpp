@@ -1,3 +1,14 @@
+// A record (an entry, a vote, a truncation or a reset) passes four stages:
+//
+// 1. Pending. A call such as append() makes the change visible at once, and queues the record.
+// 2. Grouped. write_next_group() moves the queued records into one write, the *group*, and gives
+//    each its place in a segment. The write runs on the executor.
+// 3. Durable. on_write_done() reports the group to the owner, and starts the next one.
+// 4. Synced. Normally the write includes the sync. With a sync interval, sync_if_due() follows
+//    later.
+//
+// All member functions run in the actor that owns the log. The file begins with the public
+// operations. The group commit follows, and then the preallocation and removal of segments.
 #include "runtime/storage/log/segmented_log.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -145,9 +156,10 @@ status segmented_log::start(recovered_log recovered) {
       {files_, group_write_->marks, {newest.name, newest.size, newest.content.last_group_offset}});
   if (is_trusted) group_write_->marks->advance({newest.name, current_end_, newest.size});
 
-  // A segment's header identifies the file that the header was written to. If this file is a copy,
-  // continue in a new segment, so that a later restart can detect the next copy. A new segment also
-  // leaves the remains of lost records untouched.
+  // Make the segment count as full, so that the next write starts a new one, in two cases:
+  // - The file is a copy. Its header names the original file, so a further copy would look the same
+  //   at the next start. A new segment gets a header that names its own file.
+  // - The log is distrusted. The remains of its lost records should not be overwritten.
   if (!is_trusted || newest.content.header.file_id != file_id_of(*current_->handle))
     current_->capacity = current_end_;
   return done{};
@@ -296,6 +308,7 @@ void segmented_log::store_vote(understudy::vote new_vote, std::function<void()> 
   write_next_group();
 }
 
+/// Queues a record for the next group commit, under the next operation number.
 void segmented_log::enqueue(record_kind kind, std::uint64_t index, understudy::epoch epoch,
                             log_index commit, entry_bytes bytes) {
   if (failure_) return;
@@ -372,6 +385,7 @@ status segmented_log::replay(log_index first, log_index last,
 
 // -- group commit
 
+/// Starts the next group commit, unless one is running or no record is queued.
 void segmented_log::write_next_group() {
   if (failure_ || writing_ || !attachment_ || pending_.empty()) return;
 
@@ -385,7 +399,8 @@ void segmented_log::write_next_group() {
     roll_segment();
   }
 
-  // A write that syncs, or is large, would block the event loop. Any other may run inline.
+  // A write that syncs, or is large, would block the event loop. Any other may run inline. If the
+  // node has a redo log, that performs the write, and may share its sync with other logs.
   form_group();
   auto item = [item = group_write_] { item->run(); };
   const bool may_block = group_write_->sync || group_write_->previous_segment ||
@@ -448,12 +463,16 @@ void segmented_log::form_group() {
   writing_ = true;
 }
 
+/// Moves records from `pending_` into the group, as far as the segment and the group have room.
 void segmented_log::take_pending_records() {
   // The first group of a segment begins with the header.
   auto end = current_end_;
   if (end == 0 && !pending_.empty()) {
-    group_write_->records.push_back({record_kind::segment, locations_.last().value, grouped_epoch_,
-                                     grouped_commit_, nullptr, 0});
+    group_write_->records.push_back({.kind = record_kind::segment,
+                                     .index = locations_.last().value,
+                                     .epoch = grouped_epoch_,
+                                     .commit = grouped_commit_,
+                                     .bytes = nullptr});
     end += segment_header_bytes;
   }
 
@@ -474,8 +493,10 @@ void segmented_log::take_pending_records() {
 }
 
 /// Returns true if the current group must be synced at once. Even with a sync interval, only
-/// entries may stay unsynced: a lost vote is undetectable, callers rely on a truncation
-/// immediately, and a segment header preserves the vote after the earlier segments are deleted.
+/// entries may stay unsynced:
+/// - Nobody could detect that a vote was lost, and the replica might vote twice.
+/// - Callers rely on a truncation as soon as it is reported.
+/// - A segment's header is the only copy of the vote once the earlier segments are deleted.
 bool segmented_log::must_sync() const {
   if (options_.sync_interval == duration{0}) return true;
   return std::any_of(
@@ -528,7 +549,8 @@ void segmented_log::on_sync_done() {
   if (attached->handlers.on_durable) attached->handlers.on_durable(durable_);
 }
 
-/// Follows a record that has just joined a group, at `offset` in the current segment.
+/// Updates the locations and the `grouped_` members for a record that has just joined a group, at
+/// `offset` in the current segment.
 void segmented_log::index_record(const pending_record& record, std::uint64_t offset) {
   grouped_commit_ = std::max(grouped_commit_, record.commit);
   switch (record.kind) {
@@ -584,7 +606,8 @@ void segmented_log::on_write_done() {
 
   auto attached = attachment_;
   if (attached->handlers.on_durable) attached->handlers.on_durable(durable_);
-  // A callback may have attached another owner or destroyed the log.
+  // Run the callbacks of the votes that are now durable. Check before each one that the log is
+  // still attached, because any callback may attach another owner or destroy the log.
   while (attached->log.load(std::memory_order_acquire) && !pending_votes_.empty() &&
          pending_votes_.front().operation <= operations_done) {
     auto callback = std::move(pending_votes_.front().callback);

@@ -62,7 +62,8 @@ bool differs_only_in_offset(const watermark& a, const watermark& b) {
 bool watermark::is_cut(std::uint64_t size, std::uint64_t records_end, bool is_tail_clean) const {
   if (size >= capacity) return false;
 
-  // A file that has lost only zeros still has room for a further header after its records.
+  // The file is shorter than it was allocated. That is harmless if the cut took only unused zeros,
+  // which is certain if at least one record header's worth of zeros follows the last record.
   return !is_tail_clean || records_end + record_header_bytes > size;
 }
 
@@ -119,6 +120,7 @@ void watermark_writer::restore_if_missing() {
   (void)write(written_);
 }
 
+/// Overwrites the file with `next`, and creates it if necessary. The caller holds `mutex_`.
 status watermark_writer::write(const watermark& next) {
   needs_sync_ = needs_sync_ || !differs_only_in_offset(written_, next);
   written_ = next;
@@ -132,7 +134,7 @@ status watermark_writer::write(const watermark& next) {
     file_id_ = file_id_of(*handle_);
   }
 
-  // A failed write may have left anything, so the next one is synced in any case.
+  // The words are in the order of `watermark_word`.
   std::array<std::uint64_t, watermark_file_bytes / 8> words{next.segment.number,
                                                             next.segment.salt,
                                                             next.end,
@@ -143,6 +145,8 @@ status watermark_writer::write(const watermark& next) {
   words.back() = XXH3_64bits(words.data(), watermark_fields_bytes);
   auto stored = handle_->write_at(0, std::as_bytes(std::span{words}));
   if (stored && needs_sync_) stored = handle_->sync();
+
+  // A failed write may have left anything in the file, so the next one is synced in any case.
   needs_sync_ = !stored;
   return stored;
 }

@@ -74,7 +74,11 @@ redo_file::redo_file(disk& storage, segment_file file)
       boot_id_(storage.boot_id()) {}
 
 watermark redo_file::mark_at(std::uint64_t end) const {
-  return {file_.name, end, file_.capacity, log_trust::intact, boot_id_};
+  return {.segment = file_.name,
+          .end = end,
+          .capacity = file_.capacity,
+          .trust = log_trust::intact,
+          .boot_id = boot_id_};
 }
 
 result<redo_file> redo_file::create(disk& storage, const segment_name& name, std::uint64_t bytes) {
@@ -93,10 +97,12 @@ status redo_file::append(std::string_view batch) {
   ensure(fits(batch.size()), end_, batch.size());
 
   // Each batch is one record, and a group of its own.
-  const log_record record{
-      record_kind::entry, 0, {generation_}, {}, std::as_bytes(std::span{batch})};
+  const log_record record{.kind = record_kind::entry,
+                          .epoch = {generation_},
+                          .commit = {},
+                          .payload = std::as_bytes(std::span{batch})};
   buffer_.resize(log_record_bytes(batch.size()));
-  encode_record(record, {file_.seed, end_, end_}, buffer_.data());
+  encode_record(record, {.seed = file_.seed, .offset = end_, .group_offset = end_}, buffer_.data());
 
   if (auto written = file_.handle->write_at(end_, buffer_); !written) return written;
   end_ += redo_record_stride(batch.size());

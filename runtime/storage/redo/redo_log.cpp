@@ -1,3 +1,15 @@
+// The file has three sections:
+//
+// 1. Writing. submit() collects the waiting writes of all logs in a *batch*, and write_together()
+//    performs the batch on lane::log.
+// 2. Creating the files, on lane::sync, once sharing would have saved enough syncs.
+// 3. Checkpoints, which empty a file, and the replay, which deletes both.
+//
+// Each of the two files is called a *half*. The phases are:
+// - needs_replay: files may remain from a crash or a failure. flush() replays them.
+// - without_files: each write syncs its own segment, and the syncs that could be saved are counted.
+// - creating_files: the same, while the files are being created.
+// - appending: the writes of a batch share one sync of a redo file.
 #include "runtime/storage/redo/redo_log.hpp"
 
 #include "runtime/caf/call_on_loop.hpp"
@@ -65,6 +77,7 @@ void redo_log::run_batch(write_batch& batch) {
   if (!batch.empty()) notify_owners(std::move(batch));
 }
 
+/// Performs and syncs all writes of `batch`, with one shared sync for as many of them as possible.
 void redo_log::write_together(const write_batch& batch) {
   const std::lock_guard lock{write_mutex_};
   std::vector<group_write*> shared;
@@ -117,8 +130,8 @@ redo_log::half* redo_log::select_half(std::uint64_t batch_bytes) {
 
 /// Performs `items` without syncing their segments, and makes the writes durable in `target`.
 void redo_log::append(half& target, const std::vector<group_write*>& items) {
-  // Write the segments, and remember them for the checkpoint. A failed write
-  // stays out of the batch.
+  // Write the segments, and remember them for the checkpoint. A failed write stays out of the
+  // batch.
   payload_.clear();
   for (auto* item : items) {
     const auto data = item->run_without_sync();
@@ -135,8 +148,9 @@ void redo_log::append(half& target, const std::vector<group_write*>& items) {
   if (!appended) fail(appended.error());
   for (auto* item : items) {
     if (!appended) item->outcome = appended;
-    // Replay restores the writes to a segment, but not the segment. The watermark must therefore
-    // name a new segment at once, while its offset can wait for the checkpoint.
+    // A replay can restore the writes to a segment, but cannot recreate a lost segment. To detect
+    // such a loss, the log's watermark must name a new segment as soon as it has durable records.
+    // Later offsets in the same segment can wait for the checkpoint.
     if (item->outcome && item->header)
       (void)item->files->write_mutex.enter([item]() -> status {
         item->marks->advance(item->end_mark());
@@ -186,8 +200,8 @@ void redo_log::create_files() {
 
   // The files are created without write_mutex_, so that the logs keep writing meanwhile.
   auto created = create_halves();
-  // Free the space of an incomplete redo log. If the removal fails, the next
-  // start removes the files.
+  // Free the space of an incomplete redo log. If the removal fails, the next start removes the
+  // files.
   if (!created) (void)replay_redo_files(*disk_);
 
   const std::lock_guard lock{write_mutex_};
@@ -197,7 +211,9 @@ void redo_log::create_files() {
     halves_ = std::move(*created);
     return;
   }
-  saved_syncs_min_ *= 2;  // Each attempt may briefly take the remaining space of a full disk.
+  // Wait twice as long before the next attempt, because each may briefly take the remaining space
+  // of a full disk.
+  saved_syncs_min_ *= 2;
   events_->write(severity::warning, "redo_log_not_created", {{"reason", created.error().text}});
 }
 
@@ -279,6 +295,7 @@ void redo_log::fail(const failure& reason) {
   events_->write(severity::warning, "redo_log_failed", {{"reason", reason.text}});
 }
 
+/// Replays and deletes the files, which the previous process or a failure has left behind.
 status redo_log::replay() {
   const std::lock_guard maintenance{maintenance_mutex_};
   const std::lock_guard lock{write_mutex_};

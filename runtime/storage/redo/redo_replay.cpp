@@ -1,3 +1,9 @@
+// replay_redo_files(), at the end of this file, takes three steps:
+//
+// 1. Repeat the writes of each redo file in their segments, and sync these.
+// 2. If a file lacks writes that were durable, distrust all logs. The file's *watermark*, which
+//    records how far the file was synced, reveals that.
+// 3. Delete the redo files.
 #include "runtime/storage/redo/redo_replay.hpp"
 
 #include "runtime/storage/log/corruption.hpp"
@@ -142,7 +148,9 @@ result<redo_health> replay_redo_files(disk& storage) {
     }
     if (is_whole) continue;
 
-    // Without a reboot, the page cache has most likely kept the writes to the segments.
+    // The file has lost writes. Without a reboot, the page cache has most likely kept them in the
+    // segments. And in a backup, the loss may only be an effect of the copying. In both cases, the
+    // logs are merely doubted. Otherwise they count as having lost their ends.
     const bool is_same_boot = mark->boot_id != 0 && mark->boot_id == storage.boot_id();
     const bool is_backup = mark->trust == log_trust::doubted;
     trust = std::max(trust, is_same_boot || is_backup ? log_trust::doubted : log_trust::lost_end);

@@ -117,8 +117,8 @@ class rocks_state_engine final : public state_engine {
     db_options.compression = rocksdb::kLZ4Compression;
 
     // Compact files with many tombstones early, so that scans need not skip the tombstones for
-    // long. The ratio covers a few deletes of large records: on a full disk, no further write would
-    // cause the compaction that frees their space.
+    // long. The window catches long runs of deletes. The ratio also catches a few deletes of large
+    // records: on a full disk, no further write would cause the compaction that frees their space.
     constexpr std::size_t window_keys = 1024;
     constexpr std::size_t deletes_per_window = 512;
     constexpr double delete_ratio = 0.5;

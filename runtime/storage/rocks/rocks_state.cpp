@@ -1,3 +1,14 @@
+// The file has three parts: applying entries, scanning, and flushing.
+//
+// RocksDB's own write-ahead log is off, so an applied entry is only in the *memtable*, in memory,
+// until a *flush* writes it to a file:
+//
+// 1. prepare_apply() starts a flush when the memtable is full or request_flush() was called. It
+//    first waits until the change log has synced all applied entries.
+// 2. RocksDB's threads write the file, and tell the flush_listener.
+// 3. poll_flushes() notices that, and advances `durable_`.
+//
+// A *slot* is one of the fixed buckets to which keys are hashed (database.hpp).
 #include "runtime/storage/rocks/rocks_state.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -19,6 +30,12 @@ namespace understudy::rocks {
 namespace {
 
 constexpr std::uint32_t format_version = 1;
+// The offsets in the metadata, which begins with the format version. See encode_metadata().
+constexpr std::size_t metadata_number_offset = 4;
+constexpr std::size_t metadata_index_offset = 12;
+constexpr std::size_t metadata_epoch_offset = 20;
+constexpr std::size_t metadata_count_offset = 28;
+constexpr std::size_t metadata_size_offset = 36;
 constexpr std::size_t metadata_bytes = 44;
 /// RocksDB's size limit for keys and values, minus room for the key prefix.
 constexpr std::size_t length_max = std::numeric_limits<std::uint32_t>::max() - 64;
@@ -111,13 +128,15 @@ status rocks_state::load() {
   const auto version = bytes.size() < 4 ? 0 : get_u32(bytes.data());
   if (version > format_version)
     return newer_format_error(db_->path(), "records in format", version, format_version);
-  if (bytes.size() != metadata_bytes || get_u64(bytes.data() + 4) != name_.number)
+  if (bytes.size() != metadata_bytes ||
+      get_u64(bytes.data() + metadata_number_offset) != name_.number)
     return failure{errc::corrupted,
                    db_->path() + ": the database does not match the snapshot that references it"};
 
-  applied_ = {{get_u64(bytes.data() + 12)}, {get_u64(bytes.data() + 20)}};
-  size_ = get_u64(bytes.data() + 28);
-  bytes_ = get_u64(bytes.data() + 36);
+  applied_ = {.index = {get_u64(bytes.data() + metadata_index_offset)},
+              .epoch = {get_u64(bytes.data() + metadata_epoch_offset)}};
+  size_ = get_u64(bytes.data() + metadata_count_offset);
+  bytes_ = get_u64(bytes.data() + metadata_size_offset);
   durable_ = applied_.index;
   return done{};
 }
@@ -155,6 +174,7 @@ std::optional<std::size_t> rocks_state::stored_bytes(std::string_view key) const
   return key.size() + value.size();
 }
 
+/// Adds the deletion of all records and of the ordered index to the batch.
 void rocks_state::clear() {
   throw_if_failed(batch_.DeleteRange(slot_start_key(0), slot_start_key(index_slot + 1)));
   batch_keys_.clear();
@@ -163,6 +183,7 @@ void rocks_state::clear() {
   bytes_ = 0;
 }
 
+/// Adds `change` to the batch, and updates the count and the size of the records.
 void rocks_state::add_to_batch(const state_change& change) {
   if (change.kind == change_kind::cleared) {
     clear();
@@ -252,7 +273,8 @@ std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
   return 0;
 }
 
-/// The bounds keep the iterator from stepping over the tombstones of other tables.
+/// Reads the ordered index. The iterator is bounded on both sides, so that it does not step over
+/// the tombstones outside the range.
 std::vector<std::string> rocks_state::ordered_keys(const key_range& range,
                                                    std::size_t count_max) const {
   std::vector<std::string> keys;

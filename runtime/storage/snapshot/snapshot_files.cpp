@@ -1,3 +1,6 @@
+// Reading has two layers. block_reader steps through the blocks of a file, and verifies their
+// checksums. snapshot_reader decodes each block for the visitor, and checks at the end that the
+// footer agrees with the blocks. snapshot_format.hpp describes the format.
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
 #include "runtime/storage/log/segment_files.hpp"

@@ -61,7 +61,8 @@ result<snapshot_id> decode_snapshot_header(std::string_view bytes, const std::st
   if (bytes.size() < snapshot_header_bytes || get_u64(bytes.data()) != snapshot_magic)
     return failure{errc::corrupted, path + ": offset 0: not a snapshot file"};
 
-  // If the checksum matches with this program's version, then the version field is damaged.
+  // A bit flip in the version field must not look like a newer format. So put this program's
+  // version into a copy of the header. If the checksum matches then, the header is merely damaged.
   const auto version = get_u32(bytes.data() + snapshot_version_offset);
   const auto checksum = get_u64(bytes.data() + checksummed_bytes);
   if (version > snapshot_format_version) {

@@ -1,3 +1,10 @@
+// The state has two layers. slot_tables finds the records of a slot, which are in a slot_table or,
+// if that has refused a record, in a slot_tree. memory_state adds the counts, the index of the
+// ordered keys, and prefetching.
+//
+// A key has two hashes. key_hash() is public and the same on all nodes, and selects the slot.
+// table_hash() scrambles it with a secret, and selects the bucket within the slot's table. Both
+// give the same slot. A *block* is the allocation that holds one record.
 #include "runtime/storage/state/memory_state.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -193,8 +200,10 @@ class memory_state final : public state {
   const slot_table* find_table(std::uint32_t slot) const {
     return slot < slot_count ? tables_->find(slot) : nullptr;
   }
-  /// Calls visit(i) for each hash. A software pipeline prefetches the memory for lookup `i` several
-  /// iterations earlier.
+  /// Calls visit(i) for each hash, and prefetches the memory for that lookup several iterations
+  /// earlier. A lookup follows a chain of four dependent reads: the table, its bucket, the start of
+  /// the record and its rest. A software pipeline with one stage for each overlaps their cache
+  /// misses.
   template <class Visitor>
   void for_each_prefetched(std::span<const std::uint64_t> hashes, Visitor&& visit) const {
     const auto count = hashes.size();
@@ -260,6 +269,7 @@ class memory_state final : public state {
       keys.erase(found);
     }
   }
+  /// Erases all records. Freeing many would block the event loop, so they go to `cleared_`.
   void clear() {
     if (size_ > inline_free_records_max) cleared_ = std::move(tables_);
     tables_ = std::make_unique<slot_tables>();

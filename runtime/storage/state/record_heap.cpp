@@ -1,3 +1,9 @@
+// The heap has three layers, which appear in this order:
+//
+// 1. allocate() sends a block of 16 KiB or more to the heap of the process, with a reference count.
+// 2. allocate_unshared() takes a block from a *slab*, a piece of memory for blocks of one size. It
+//    reuses a freed block, or else *carves* a new one from the untouched part of the slab.
+// 3. map_slab() cuts slabs from large anonymous mappings.
 #include "runtime/storage/state/record_heap.hpp"
 
 #include <algorithm>
@@ -35,13 +41,17 @@ struct block_class {
   std::size_t slab_bytes;
 };
 
-/// Rounds up to a multiple of 8 up to 128 bytes, and then to one of eight steps per power of two.
+/// Returns the size class of a block. Sizes up to 128 bytes are rounded up to a multiple of 8.
+/// Above that, each power of two is divided into eight steps: 144, 160, ... 256, then 288, 320, ...
+/// 512.
 block_class block_class_of(std::size_t bytes) {
-  // The size of a step is 2^shift. The classes below 128 bytes all have the smallest step.
+  // The size of a step is 2^shift, and `steps` whole steps fit below the size. Up to 128 bytes, the
+  // shift is 3 and `steps` runs from 0 to 15. Each further shift adds the steps 8 to 15.
   const auto shift = std::max<std::size_t>(std::bit_width(bytes - 1), 7) - 4;
   const auto steps = (bytes - 1) >> shift;
-  return {8 * (shift - 3) + steps, (steps + 1) << shift,
-          bytes <= small_slab_block_max ? small_slab_bytes : large_slab_bytes};
+  return {.index = 8 * (shift - 3) + steps,
+          .block_bytes = (steps + 1) << shift,
+          .slab_bytes = bytes <= small_slab_block_max ? small_slab_bytes : large_slab_bytes};
 }
 
 /// Returns the first multiple of `alignment` at or after `position`.
@@ -109,7 +119,8 @@ void record_heap::deallocate(std::byte* block, std::size_t bytes) {
     return;
   }
 
-  // The reference leaves the block first, because it may be the last.
+  // Drop the state's reference. If it is the last, that frees the block in which it is stored, so
+  // move it out first, and let it expire at the end of this function.
   const auto released = std::move(*(reinterpret_cast<block_owner*>(block) - 1));
 }
 

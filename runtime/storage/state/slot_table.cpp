@@ -122,8 +122,8 @@ bool slot_table::erase(const keyed_hash& secret, std::uint64_t hash, std::string
   record_block::destroy(std::exchange(blocks()[hole], nullptr));
   --count_;
 
-  // Backward-shift deletion: move displaced records into the hole, so that no
-  // probe sequence ends early.
+  // Backward-shift deletion: move displaced records into the hole, so that no probe sequence ends
+  // early.
   const auto mask = capacity_ - 1u;
   for (auto bucket = next_bucket(hole); blocks()[bucket]; bucket = next_bucket(bucket)) {
     // A record must not move before its home bucket, where a lookup starts.

@@ -146,8 +146,8 @@ void anti_entropy::tick() {
   gate_.expect_next_check(interval);
   peers_.expect_next_tick(interval);
 
-  // A peer gets a status if there is news, and otherwise often enough to
-  // keep this replica reachable.
+  // A peer gets a status if there is news, and otherwise often enough to keep this replica
+  // reachable.
   const auto silence_max = duration{self_.node().timing.heartbeat_timeout} / 3;
   for (auto& each : channels_) {
     if (needs_status(each) || self_.now() - each.status_sent_at >= silence_max) send_status(each);
@@ -378,9 +378,8 @@ void anti_entropy::check_own_origin(const peer_state& remote) {
 /// may have the only copy of some entries:
 /// - A retiring replica, which is never initialized again.
 /// - An uninitialized replica that has fetched what the reachable initialized replicas have.
-/// Suppose
-///   that nodes a and b were restored from copies and have compacted their logs. Each needs the
-///   other's entries to become initialized, so without this exception both would wait forever.
+///   Suppose that nodes a and b were restored from copies and have compacted their logs. Each needs
+///   the other's entries to become initialized, so without this exception both would wait forever.
 bool anti_entropy::may_provide_snapshots() const {
   if (store_.log().is_initialized() || peers_.local_role() == replica_role::retiring) return true;
   const auto is_merged = [this](const peer_state& each) {

@@ -172,8 +172,8 @@ void entry_sender::send_missing(stream& flow) {
 bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candidates) {
   ++flow.attempts;
 
-  // Choose the batches up to the first one that must wait, because the
-  // stream keeps the log's order.
+  // Choose the batches up to the first one that must wait, because the stream keeps the log's
+  // order.
   const auto last = send_limit(flow);
   std::vector<const log_entry*> chosen;
   std::size_t bytes = 0;

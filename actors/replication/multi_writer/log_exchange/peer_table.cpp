@@ -343,10 +343,10 @@ peer_table::summary peer_table::summarize() const {
 /// - A retiring peer counts, because it may still have concurrent entries.
 /// - A joining peer does not. It writes only after the switch, and then has the stable entries.
 /// - A data directory that a node has left behind may return. Suppose that nodes a and b boot
-/// without
-///   their volumes, so that no cluster view can name their new directories and refuse the old ones.
-///   If the replicas compacted their counters meanwhile, the increments on the volume of b would
-///   count twice after its return. Nothing is therefore stable while a directory is not named.
+///   without their volumes, so that no cluster view can name their new directories and refuse the
+///   old ones. If the replicas compacted their counters meanwhile, the increments on the volume of
+///   b would count twice after its return. Nothing is therefore stable while a directory is not
+///   named.
 std::optional<crdt::version_vector> peer_table::compute_stable_vector() const {
   const auto view = node_.view();
   const auto is_named = [&](node_id node, std::uint64_t directory) {

@@ -110,8 +110,8 @@ bool work_gate::update(peer_contact& known, const peer_state& remote) const {
     known.awaited_until = {};
   }
 
-  // A lost peer holds the gate while it is awaited, or while it shows
-  // entries that are missing here.
+  // A lost peer holds the gate while it is awaited, or while it shows entries that are missing
+  // here.
   if (known.state == contact::lost) {
     const bool is_awaited = now() < known.awaited_until;
     const bool is_ahead = is_in_touch && !store_.records().applied().covers(remote.durable_vector);

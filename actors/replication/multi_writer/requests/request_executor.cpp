@@ -297,8 +297,8 @@ crdt::dot request_executor::execute_fresh(batch_context& batch, const request_re
     }
   }
 
-  // A refusal comes last, because a request that has already run must never
-  // be reported as rejected.
+  // A refusal comes last, because a request that has already run must never be reported as
+  // rejected.
   if (batch.refusal) return reject(reply, *batch.refusal);
   return run_handler(batch, request, idempotency, reply);
 }

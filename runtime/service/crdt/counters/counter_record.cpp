@@ -74,13 +74,18 @@ bool holds_numbers(const merge_plan& plan, std::string_view record) {
 std::string apply_contributions(const merge_plan& plan, std::optional<std::string_view> base_record,
                                 const cell_map& record_cells) {
   small_message_builder builder;
-  // Without a base record, the cells may come from a version that merges the type field by field.
+
+  // Start with the base record. Without one, the cells may have been written under another schema,
+  // which merges this type field by field. Its ordinary fields are then in the last-write-wins
+  // cell.
   if (const auto* lww = base_record ? nullptr : record_cells.find(lww_cell_id))
     (void)merge_lww_fields(plan, lww->siblings, builder);
   else
     builder.setRoot(record_message{base_record}.as(plan.type));
 
   auto record = builder.getRoot<capnp::DynamicStruct>(plan.type);
+
+  // Add the increments to each counter field.
   for (const auto& merged : plan.merged_fields) {
     if (merged.kind != merge_kind::counter) continue;
     const auto id = cell_id(merged.field);
@@ -88,7 +93,7 @@ std::string apply_contributions(const merge_plan& plan, std::optional<std::strin
     auto base = counter_value(record.asReader().get(merged.field));
     if (!base) continue;  // A non-numeric value cannot be incremented.
 
-    // Such a version stores the base of a counter in the counter's cell.
+    // Under such a schema, the number to which the increments are added is in the counter's cell.
     const auto* written = base_record ? nullptr : record_cells.newest_version(id);
     if (written != nullptr) base = decode_counter_base(written->value);
     if (cell != nullptr || written != nullptr)

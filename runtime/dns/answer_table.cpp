@@ -1,3 +1,8 @@
+// The constructor does all the work: it creates every record of the zone, and groups the records
+// into *sets* by name and type. A *fixed* set, such as the NS records, has one order. A *weighted*
+// set lists the backends of a service, and has several orders (rotation.hpp). look_up() only finds
+// a set and picks the next order.
+
 #include "runtime/dns/answer_table.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -97,10 +102,12 @@ const ldns_rr* answer_table::parse(const std::string& name, std::uint32_t ttl_s,
   return records_.emplace(text, record_ptr{record, &ldns_rr_free}).first->second.get();
 }
 
+/// Returns the set for the name and the type of `record`, and creates it if it is missing.
 answer_table::record_set& answer_table::set_of(const ldns_rr* record) {
   return names_[ldns_rr_owner(record)][ldns_rr_get_type(record)];
 }
 
+/// Appends a record to a set that is always answered in the same order.
 void answer_table::add_fixed(const ldns_rr* record, const ldns_rr* additional) {
   auto& set = set_of(record);
   set.orders.resize(1);
@@ -108,7 +115,8 @@ void answer_table::add_fixed(const ldns_rr* record, const ldns_rr* additional) {
   set.entries.push_back({record, additional});
 }
 
-// Backends on several ports of one machine share one record (RFC 2181, 5), and add their weights.
+/// Adds a record to a set that rotates. Backends on several ports of one machine have the same
+/// address record, which a set may hold only once (RFC 2181, 5), so their weights are added up.
 void answer_table::add_weighted(const ldns_rr* record, const ldns_rr* additional,
                                 std::uint16_t weight) {
   auto& set = set_of(record);

@@ -1,3 +1,8 @@
+// respond(), at the end of the file, takes a query through three steps:
+// 1. parse_query() checks the shape of the packet, and lets ldns parse it.
+// 2. look_up() finds the records and the response code.
+// 3. write_response() encodes them, and leaves records out until the response fits.
+
 #include "runtime/dns/respond.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -15,9 +20,13 @@ constexpr std::size_t plain_datagram_max = 512;
 /// The size of a record with a compressed name and no data.
 constexpr std::size_t record_bytes_min = 12;
 
-/// Returns null unless `packet` has one uncompressed question, and no record but an OPT record.
-/// ldns must not see more: it leaks repeated TSIG records, and follows a pointer loop 65,535 times.
+/// Parses `packet` if it has one uncompressed question, and no record but an OPT record (EDNS).
+/// Otherwise returns null.
+///
+/// This shape is checked by hand first, because ldns is not safe with hostile input: it leaks
+/// repeated TSIG records, and follows a loop of compression pointers 65,535 times.
 packet_ptr parse_query(packet_bytes packet) {
+  // Returns true if the packet has exactly `bytes` at the offset `at`.
   const auto has = [&](std::size_t at, std::initializer_list<std::uint8_t> bytes) {
     return at + bytes.size() <= packet.size() &&
            std::equal(bytes.begin(), bytes.end(), &packet[at]);
@@ -44,6 +53,7 @@ const ldns_rr* question_of(const ldns_pkt* query) {
   return ldns_rr_list_rr(ldns_pkt_question(query), 0);
 }
 
+/// Refuses the questions that the server does not support, and looks the others up in `table`.
 lookup_result look_up(const answer_table* table, const ldns_pkt* query, std::uint32_t& rotation) {
   if (ldns_pkt_edns_version(query) != 0) return {rcode::bad_version};
   const auto* question = question_of(query);
@@ -60,6 +70,7 @@ lookup_result look_up(const answer_table* table, const ldns_pkt* query, std::uin
   return table->look_up(ldns_rr_owner(question), type, rotation);
 }
 
+/// Builds the complete response to `query`, whatever its size.
 packet_ptr make_response(const ldns_pkt* query, const lookup_result& found) {
   packet_ptr owned{ldns_pkt_new(), &ldns_pkt_free};
   auto* out = owned.get();

@@ -21,6 +21,8 @@ probe_kind read_kind(const toml_reader& from, probe_kind fallback) {
   return chosen == "command" ? probe_kind::command : probe_kind::tcp;
 }
 
+/// Rejects `keys`, which belong to probes of `kind`, in a check of another kind. If they were
+/// ignored, an operator who forgets `type = "http"` would get a check that only connects.
 void require_probe_kind(const toml_reader& from, std::initializer_list<const char*> keys,
                         probe_kind kind, probe_kind actual) {
   for (const auto* key : keys)
@@ -29,8 +31,8 @@ void require_probe_kind(const toml_reader& from, std::initializer_list<const cha
                          name_of(actual) + "\"");
 }
 
-// Reads a string that is inserted into an HTTP request line or header. Spaces and control
-// characters are rejected, because they would break the request.
+/// Reads a string that is inserted into an HTTP request line or header. Spaces and control
+/// characters are rejected, because they would break the request.
 std::string read_printable(const toml_reader& from, const char* key, const std::string& fallback) {
   auto text = from.string_or(key, fallback);
   for (const char c : text)
@@ -38,10 +40,12 @@ std::string read_printable(const toml_reader& from, const char* key, const std::
   return text;
 }
 
+/// Reads an HTTP status code (RFC 9110, 15).
 int read_status(const toml_reader& from, const char* key, int fallback) {
   return static_cast<int>(from.integer_or(key, 100, 599, fallback));
 }
 
+/// Reads the request of an HTTP probe, and the range of the status codes that count as healthy.
 void read_http(const toml_reader& from, probe_request& out) {
   out.path = read_printable(from, "path", out.path);
   if (!out.path.starts_with('/')) from.fail("path", "must begin with /");
@@ -55,6 +59,7 @@ void read_http(const toml_reader& from, probe_request& out) {
 
 void read_command(const toml_reader& from, probe_request& out) {
   if (from.has("command")) out.command = from.strings("command");
+  // With an absolute path, the program does not depend on the node's PATH or working directory.
   if (out.command.empty() || !out.command.front().starts_with('/'))
     from.fail("command", "must be the absolute path of a program, and its arguments");
 }
@@ -67,10 +72,14 @@ check_config read_check(const toml_reader& from, const check_config& fallback,
                    "status_min", "status_max", "command"});
   auto check = fallback;
   auto& probe = check.probe;
+
+  // The kind of probe decides which other keys are allowed.
   probe.kind = read_kind(from, probe.kind);
   require_probe_kind(from, {"path", "host", "status_min", "status_max"}, probe_kind::http,
                      probe.kind);
   require_probe_kind(from, {"command"}, probe_kind::command, probe.kind);
+
+  // A probe must end before the next one starts, so the default timeout shrinks with the interval.
   check.interval =
       milliseconds{from.integer_or("interval_ms", 5, hour_ms, fallback.interval.count())};
   const auto default_timeout = std::min(fallback.timeout, check.interval);
@@ -79,8 +88,12 @@ check_config read_check(const toml_reader& from, const check_config& fallback,
     from.fail("timeout_ms", "must be at most interval_ms (" +
                                 std::to_string(check.interval.count()) + "), is " +
                                 std::to_string(check.timeout.count()));
+
+  // The numbers of consecutive results that mark the target up and down.
   check.rise = static_cast<std::uint32_t>(from.integer_or("rise", 1, 1000, fallback.rise));
   check.fall = static_cast<std::uint32_t>(from.integer_or("fall", 1, 1000, fallback.fall));
+
+  // A command is never taken from settings that came over the network. See the header.
   if (probe.kind == probe_kind::http) read_http(from, probe);
   if (probe.kind == probe_kind::command && !cluster.is_received) read_command(from, probe);
   return check;

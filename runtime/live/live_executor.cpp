@@ -1,3 +1,13 @@
+// A *lane* is a queue of work items with one thread, a `worker`. After a work item has run, its
+// *completion* is posted to the actor that has submitted it. The ways to run an item:
+// - run() queues it on a lane.
+// - run_steps() runs a long item step by step at idle priority. It moves to the fallback worker if
+//   it gets too little CPU time.
+// - run_blocking() and run_job() start a detached thread, because application code may never
+//   return.
+// - run_parallel() shares several items between the calling thread and helper threads, and waits.
+// - try_run_inline() runs a short item on the calling thread if that is likely to be quick.
+
 #include "runtime/live/live_executor.hpp"
 
 #include "runtime/caf/post.hpp"
@@ -92,8 +102,8 @@ void run_at_idle_priority(const std::function<void()>& item) {
   try {
     // The destructor of the temporary thread object waits for the item.
     std::jthread{[&item] {
-      const sched_param
-          none{};  // If SCHED_IDLE is not permitted, the item runs at normal priority.
+      // If SCHED_IDLE is not permitted, the item runs at normal priority.
+      const sched_param none{};
       (void)pthread_setschedparam(pthread_self(), SCHED_IDLE, &none);
       item();
     }};

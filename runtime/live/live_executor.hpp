@@ -31,11 +31,9 @@ class live_executor final : public executor {
  public:
   /// Creates an executor with one thread per lane.
   /// @param inline_backoff How long try_run_inline() stops running work items on the caller's
-  /// thread
-  ///   after one such work item was slow.
-  /// @param starvation_timeout How long a low-priority run_steps() work item may get less than 10%
-  /// of a
-  ///   CPU before the work item moves to a thread with normal priority.
+  ///   thread after one such item was slow.
+  /// @param starvation_timeout How long a low-priority item of run_steps() may get less than 10% of
+  ///   a CPU before it moves to a thread with normal priority.
   explicit live_executor(std::chrono::nanoseconds inline_backoff = std::chrono::seconds{2},
                          std::chrono::nanoseconds starvation_timeout = std::chrono::seconds{2});
   ~live_executor() override;

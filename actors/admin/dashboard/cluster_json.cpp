@@ -1,3 +1,14 @@
+// The input is a cluster_snapshot: the last report of each node, and the history that the dashboard
+// actor has accumulated from these reports. cluster_renderer derives the health of the cluster from
+// the reports (cluster_health.hpp), and then writes the document:
+// 1. The present state: findings, nodes, services and availability.
+// 2. Either each node's own status, or the history: request charts, outages, events and the
+//    timeline of leaders. The document_form selects which, and whether the client is an operator.
+//
+// The *collecting node* is the one that has gathered the reports. A report is *current* if its node
+// is alive and the report is recent. An older report is still shown, but does not decide the
+// health.
+
 #include "actors/admin/dashboard/cluster_json.hpp"
 
 #include "actors/admin/dashboard/dashboard_actor.hpp"

@@ -1,3 +1,12 @@
+// cluster_record::add() takes in one report. report_parser first copies it into bounded local
+// values, and add() then merges its two kinds of data:
+// - Totals and outages come in full, and replace those of the node's previous report.
+// - Requests and events come as increments. The *cursor* of a node marks how far the record has
+//   them, and a report is added only if it starts exactly there.
+//
+// An *incarnation* is one run of a node's process. A new incarnation counts from zero, so the
+// record *retires* the figures of the previous one: it keeps them among the `former_` members.
+
 #include "actors/admin/dashboard/cluster_record.hpp"
 
 #include <algorithm>

@@ -1,3 +1,11 @@
+// The actor plays two parts. Suppose that a browser asks node a for the state of the cluster:
+// 1. On node a, dashboard_actor starts a *collection*: it sends ReportRequest to each node,
+//    including itself, and asks the controller about the moves. Each of them is a *source*.
+// 2. On each node, report_provider runs a *round*: it gets the status of the local replicas from
+//    the admin actor, writes the reports on a separate thread, and sends them.
+// 3. Node a adds each report to its cluster_record. When all sources have replied, or at the
+//    timeout, it publishes a cluster_snapshot to the waiting queries.
+
 #include "actors/admin/dashboard/dashboard_actor.hpp"
 
 #include "actors/admin/dashboard/outage_monitor.hpp"

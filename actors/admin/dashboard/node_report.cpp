@@ -1,3 +1,10 @@
+// A report has two parts. write_report_status() writes the node's present status, and
+// write_report_details() adds its history and its tree of actors.
+//
+// The *collector* is the node that has asked for the report. Its *cursor* names the first second of
+// requests, and the last event, up to which it has this node's history. The report continues from
+// there, and states the new cursor.
+
 #include "actors/admin/dashboard/node_report.hpp"
 
 #include "actors/admin/status/node_status.hpp"

@@ -1,3 +1,14 @@
+// Three functions bring news: update_view(), update_nodes() and update_leader(). Each leads to
+// reassess(), which asks can_serve() about a partition:
+// - If a served partition can no longer serve, interrupt() adds it to the service's open outage, or
+//   starts an outage, and records the nodes to blame.
+// - If an interrupted partition serves again, resume() takes it out. The outage ends with its last
+//   partition.
+//
+// A partition is *local* if this node stores it. A node is *silent* if its heartbeats have stopped,
+// which is known before the failure detector suspects the node. The *holder* of a singleton or of
+// virtual addresses is the node that has the lease, and is tracked like a leader.
+
 #include "actors/admin/dashboard/outage_log.hpp"
 
 #include "actors/admin/status/verdict.hpp"

@@ -1,3 +1,13 @@
+// The file has three parts: helpers that parse the options of a call, the route table, and the
+// handlers that need the list of services. The other handlers are in the *_api.cpp files.
+//
+// A client's request to a service takes this path, all on a socket thread:
+// 1. handle() passes it to serve_route() (route.cpp), which finds its row and checks the client.
+// 2. call_service() or call_entity() finds the request type that the path names.
+// 3. execute_call() reads the options from the headers and the query, and checks them against the
+//    service's replication pattern.
+// 4. The call_batcher sends the request to the service's gateway, and later responds.
+
 #include "actors/admin/http/admin_api.hpp"
 
 #include "actors/admin/http/admin_responses.hpp"

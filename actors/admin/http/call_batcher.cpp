@@ -1,3 +1,18 @@
+// A *call* is one HTTP request to a service. Its target is either an entity, or a *record-level*
+// request type, whose handler works on the service's records directly. The *gateway* is the actor
+// that routes a service's requests to their partitions.
+//
+// The steps of a small call, with the thread of each:
+// 1. Socket thread: execute() finds the open batch, and batch::add() parses and authorizes the
+//    call.
+// 2. Socket thread: once all ready sockets have been read, batch::submit() sends the batch.
+// 3. Event loop: the gateway reports each outcome to on_outcome(). If an entity will reply later,
+//    wait_for_reply() waits for that reply. complete() collects the finished calls.
+// 4. Socket thread: call::respond() encodes each reply, and sends it.
+//
+// For a large body, the worker thread does steps 1 and 2, and for a large reply, step 4. A
+// *fallback* is the response that the HTTP server sends if no other one comes in time.
+
 #include "actors/admin/http/call_batcher.hpp"
 
 #include "actors/admin/http/admin_responses.hpp"

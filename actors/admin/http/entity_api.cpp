@@ -1,3 +1,16 @@
+// The file serves four kinds of requests:
+// - A call of an entity. resolve_entity() splits the path into type, key and request, and
+//   parse_invoke() turns the body into an Invoke message. call_batcher.cpp executes it.
+// - A watch. stream_entity() subscribes an event_stream at the watch hub, the actor that follows
+//   the changes of entities, and each new value becomes a server-sent event.
+// - The description of the program, for clients: describe_services().
+// - The dead letters, which are the background messages that have failed for good. Each partition
+//   keeps its own, so a list merges one page from each partition.
+//
+// A handler with a *responder* may reply long after its request was committed. Until that *late
+// reply*, the request is *open*: the client gets status 202 and an id, with which it can wait again
+// or cancel.
+
 #include "actors/admin/http/entity_api.hpp"
 
 #include "actors/admin/http/admin_responses.hpp"

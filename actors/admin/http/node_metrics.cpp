@@ -1,3 +1,11 @@
+// describe_program() runs once, and registers the names under which requests are counted.
+// send_metrics() answers each scrape, and gathers its text from three places:
+// 1. The node's registry and the process, at once.
+// 2. The admin actor, whose node_snapshot has the state of the local replicas.
+// 3. On a few nodes, the dashboard actor, for the findings about the whole cluster.
+//
+// If the actors do not answer in time, the scrape still gets the first part.
+
 #include "actors/admin/http/node_metrics.hpp"
 
 #include <understudy/version.hpp>

@@ -1,3 +1,11 @@
+// Most handlers only fill in a ClusterCommand, and pass it to respond_with_command(). That function
+// sends the command to the *controller*, the leader of the metadata group, which commits a new
+// cluster view. The response has the version of that view. With `awaits_nodes`, it first waits
+// briefly for the other nodes to get the view, and names those that lack it.
+//
+// A recovery has a step before that: the node collects new reports, plans the recovery again, and
+// goes on only if it arrives at the plan that the operator has confirmed.
+
 #include "actors/admin/http/nodes_api.hpp"
 
 #include "actors/admin/dashboard/dashboard_actor.hpp"

@@ -1,3 +1,8 @@
+// openapi_document() starts from `openapi_frame`, the fixed part of the document, which has the
+// shared parameters and error responses. Two classes add the rest:
+// - openapi_writer adds a path with its operations for each public request and entity type.
+// - json_schema_writer translates each Cap'n Proto struct that an operation uses into JSON Schema.
+
 #include "actors/admin/http/openapi.hpp"
 
 #include "runtime/core/json/json_format.hpp"

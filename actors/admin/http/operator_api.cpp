@@ -1,3 +1,15 @@
+// Each handler at the end of the file runs one method of operator_call. That method validates the
+// parameters, and starts a *round* with two functions: `fill` writes the OperatorRequest, and
+// `write` renders the partitions' replies as the response.
+//
+// A partition_round asks the partitions in one of these ways:
+// - All at once, in a *burst*. The overloaded ones are asked again in a further burst.
+// - Only the partition that stores one entity.
+// - One after another from a cursor on, until a page is full.
+//
+// A *receiver* is an entity type or an effect. *Pending work* is a stored message, timer or effect
+// that has yet to run. A *rule* parks the pending work of a receiver, so that it does not run.
+
 #include "actors/admin/http/operator_api.hpp"
 
 #include "actors/admin/http/admin_responses.hpp"

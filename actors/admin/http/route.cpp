@@ -1,3 +1,9 @@
+// serve_route(), at the end of the file, takes each request through three steps:
+// 1. Find the row of the route table that matches the port, the method and the path.
+// 2. admit() identifies the caller, checks the role, starts the audit line, and refuses any input
+//    that the row does not declare.
+// 3. Parse the body and run the row's handler, on the socket thread or on the worker.
+
 #include "actors/admin/http/route.hpp"
 
 #include "actors/admin/http/admin_responses.hpp"

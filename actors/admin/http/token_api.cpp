@@ -1,3 +1,7 @@
+// A join token lets a new node join a cluster with TLS, and get its certificate from the cluster.
+// create_join_token() generates the secret on this node, and sends only its hash to the controller,
+// which stores it in the cluster view. The response is the only place where the secret appears.
+
 #include "actors/admin/http/token_api.hpp"
 
 #include "actors/admin/http/admin_responses.hpp"

@@ -1,3 +1,18 @@
+// assess_cluster(), near the end of the file, works from the nodes up to the cluster:
+// 1. assess_nodes() decides the *presence* of each node. A node is `silent` if it was asked and has
+//    not reported, although its peers hear it. It is `unreachable` if nobody hears it.
+// 2. node_links notes which running nodes do not hear each other.
+// 3. partition_assessor judges each partition: it finds the members, counts their votes, and looks
+//    for a quorum. Without one, it names the most likely cause of the outage.
+// 4. add_recovery() finds out whether the command `recover` would help.
+//
+// advise_stop() uses the result to tell a stopping node whether the others can do without it.
+//
+// A *layout* is what the configuration and the cluster view say should exist. A *voter* is a
+// replica that counts toward a quorum. An *executor* is a replica that runs requests: the leader,
+// or with several writers, any of them. A *holder* is the node with the lease of a singleton or of
+// virtual addresses. Nodes are identified by their position in cluster_health::nodes.
+
 #include "actors/admin/status/cluster_health.hpp"
 
 #include "actors/cluster/metadata/recovery_plan.hpp"

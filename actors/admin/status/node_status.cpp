@@ -1,3 +1,8 @@
+// fill_node_status() writes the document, and the functions before it each write one section. They
+// read two sources: the node_snapshot, which the admin actor has collected from the replicas, and
+// the node's context, which is read directly. The parameter `view` is that snapshot, and the
+// cluster view is `view.cluster`.
+
 #include "actors/admin/status/node_status.hpp"
 
 #include <understudy/version.hpp>

@@ -1,3 +1,12 @@
+// find_unreadiness() checks the node as a whole, and then calls check_partition() for the report of
+// each local replica. A partition asks two questions:
+// - Does a quorum wait for this replica to catch up? See the section "Votes".
+// - Would a request from this node succeed? It must be accepted, reach the *executor*, which is the
+//   replica that runs it, and from there reach a quorum. See the section "Links".
+//
+// The parameter `view` is the admin actor's node_snapshot, and the cluster view is `view.cluster`.
+// A *row* is the assignment of one partition to its nodes.
+
 #include "actors/admin/status/readiness.hpp"
 
 #include "actors/admin/status/cluster_health.hpp"

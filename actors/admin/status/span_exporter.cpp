@@ -1,3 +1,9 @@
+// The path of a span:
+// 1. The hook from make_export_hook() posts it to the actor, and add() queues it.
+// 2. After `export_delay`, or once a batch is full, send_next_batch() starts a thread.
+// 3. On that thread, span_batch::send() encodes the spans and posts them to the collector.
+// 4. Back in the actor, on_sent() releases their memory and counts the lost spans.
+
 #include "actors/admin/status/span_exporter.hpp"
 
 #include <understudy/version.hpp>

@@ -1,3 +1,12 @@
+// A *finding* is one problem, with its reason and the operator's next step. findings_of(), near the
+// end of the file, derives the findings from a cluster_health:
+// 1. For each node: its *notices*, which are the findings that it reports about itself, its
+//    resources and its links. Then the nodes that have not reported.
+// 2. For the services: outages, lease holders, lagging replicas, failed requests and stuck work.
+// 3. Equal findings of several nodes are merged, and the list is ranked and shortened.
+//
+// The sections before it have one add_*() function for each of these checks.
+
 #include "actors/admin/status/verdict.hpp"
 
 #include "actors/admin/status/backend_findings.hpp"

@@ -1,3 +1,9 @@
+// After the checks of a call's arguments, the file has the two objects that a caller shares with
+// the thread that delivers results:
+// - call_state holds the outcome of one call. It completes once, and then runs the callbacks and
+//   wakes the waiting threads.
+// - watch_state delivers the values of one watch, until the watch ends or is cancelled.
+
 #include "runtime/core/calls/call_transport.hpp"
 
 #include <understudy/record.hpp>

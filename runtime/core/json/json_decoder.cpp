@@ -1,3 +1,13 @@
+// Decodes JSON into a Cap'n Proto struct, in the format that json.hpp describes.
+// 1. json_document parses the text into a flat list of values. A *position* is an index in that
+//    list.
+// 2. json_decoder walks the document and the schema together, and sets each field. Before it
+//    allocates a struct, it *charges* the size against a limit, because the input is untrusted.
+// 3. For a client's request, check_key_fields() rejects an omitted field that the key depends on.
+//
+// The decoder's functions return false at the first error. On the way out, each level prepends its
+// field or index to the error's path, as in "items[2].price".
+
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/json/json_document.hpp"
 #include "runtime/core/json/json_format.hpp"

@@ -1,3 +1,10 @@
+// Encodes a Cap'n Proto struct as JSON, in the format that json.hpp describes. json_encoder walks
+// the struct by its schema, and appends to one string. It has two modes:
+// - An application's value must survive a round trip. So a text that is not UTF-8 becomes an array
+//   of bytes, and NaN becomes a string.
+// - A *document*, such as a node's status, is read by tools that expect one type for each field. So
+//   invalid UTF-8 is replaced, and NaN becomes null.
+
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/json/json_format.hpp"
 #include "runtime/core/printable.hpp"

@@ -1,3 +1,10 @@
+// The file has two halves:
+// 1. layout_cache compiles a schema into a struct_layout. Its *footprint* is a mask of the bits and
+//    pointers that the known fields occupy. Its *scope* lists the fields whose values need a closer
+//    look: enums, unions, and pointers to further structs.
+// 2. layout_checker walks a message. Anything other than a default outside the footprint belongs to
+//    an unknown field. Inside it, an enumerant or a union member may be unknown.
+
 #include "runtime/core/records/unknown_fields.hpp"
 
 #include <algorithm>

@@ -1,3 +1,13 @@
+// OpenSSL does its I/O through a BIO. transport() defines one that reads from `input_` and appends
+// to `*output_`, so each public function points these at its arguments before it calls OpenSSL.
+//
+// receive() passes the input to advance(), which continues the handshake and then decrypts. During
+// these calls, OpenSSL calls back the static on_*() functions, which find the channel through the
+// connection's application data.
+//
+// A key is *pinned* if its certificate comes from the cluster's own authority. The cluster view
+// then lists the key's hash, and decides whether the key is valid.
+
 #include "runtime/core/transport/tls_channel.hpp"
 
 #include "runtime/core/ensure.hpp"

@@ -1,3 +1,11 @@
+// The file has four parts, in this order:
+// 1. The validation of a user, and the conversion of the table from and to TOML.
+// 2. Logins. log_in() checks a secret once, and returns a `login`. find() looks that login up for
+//    each request, so that a change of the table also affects the open connections.
+// 3. revise_users(), which checks a change of the table and carries the revocations over. A
+//    *revocation* is a time, up to which the certificates issued for a name are invalid.
+// 4. The hashes of secrets and of idempotency keys.
+
 #include "runtime/core/users/user_table.hpp"
 
 #include <understudy/options.hpp>

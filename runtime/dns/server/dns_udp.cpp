@@ -1,3 +1,12 @@
+// Each socket has one thread, which repeats udp_responder::run():
+// 1. Receive a batch of queries with one system call.
+// 2. Check the rate limit of each query's source, and compute the response.
+// 3. Send all responses with one system call.
+//
+// A socket on a wildcard address gets queries for all addresses of the machine, and a client
+// ignores a response from another address than the one that it has asked. PKTINFO is the control
+// message in which the kernel names the destination of a query, and takes the source of a response.
+
 #include "runtime/dns/server/dns_udp.hpp"
 
 #include "runtime/dns/rate_limit.hpp"
@@ -20,7 +29,7 @@ constexpr unsigned batch_max = 64;
 constexpr std::size_t query_max = 4096;
 /// Holds the queries of a burst, which the kernel would otherwise drop.
 constexpr int receive_buffer = 4 << 20;
-// Bounds the shutdown delay in case shutdown() does not wake the responder thread.
+/// Bounds the shutdown delay in case shutdown() does not wake the responder thread.
 constexpr timeval receive_timeout{0, 250'000};
 
 /// Returns the 4 or 16 bytes of the IP address in `from`.
@@ -107,8 +116,8 @@ class datagram_batch {
     clear_interface(*CMSG_FIRSTHDR(&head));
   }
 
-  // Sends the queued responses. A response that the kernel rejects is dropped, and the client
-  // retries.
+  /// Sends the queued responses. A response that the kernel rejects is dropped, and the client
+  /// retries.
   void send(int socket) {
     for (unsigned index = 0; index < response_count_;) {
       const auto count = ::sendmmsg(socket, &sent_[index], response_count_ - index, 0);
@@ -123,6 +132,8 @@ class datagram_batch {
   template <class T>
   using per_datagram = std::array<T, batch_max>;
 
+  // Element i of these arrays belongs to query i. Only `sent_` is packed, because some queries get
+  // no response.
   per_datagram<std::array<std::uint8_t, query_max>> queries_;
   per_datagram<std::array<std::uint8_t, dns::datagram_max>> responses_;
   alignas(cmsghdr) per_datagram<std::array<std::uint8_t, 64>> control_;
@@ -162,6 +173,7 @@ struct udp_responder {
     return is_loopback(client) ? dns::limit_action::send : limiter.check(bytes_of(client), now);
   }
 
+  /// Queues the response to query `i` of the batch, as far as `action` allows one.
   void answer(unsigned i, const dns::answer_table* table, dns::limit_action action) {
     counters.count_query();
     if (action != dns::limit_action::send) counters.count_rate_limited();
@@ -193,8 +205,8 @@ struct udp_responder {
   }
 };
 
-// Sets the socket options. On a wildcard address, the PKTINFO option reports the destination
-// address of each query, so that the response can be sent from the same address.
+/// Sets the socket options. On a wildcard address, the PKTINFO option reports the destination
+/// address of each query, so that the response can be sent from the same address.
 status configure(int socket, const endpoint& address) {
   int on = 1;
   (void)::setsockopt(socket, SOL_SOCKET, SO_RCVBUF, &receive_buffer, sizeof receive_buffer);

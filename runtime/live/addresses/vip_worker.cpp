@@ -1,3 +1,10 @@
+// open() and prepare() run on the caller's thread. The commands from watch() to probe() only post a
+// function to the worker's thread, on which run() and everything after it runs.
+//
+// A *claim* is an ARP or neighbour packet in which a machine says that it has an address. A *probe*
+// asks the local network for such claims, and an *announcement* is this node's own claim. "Link"
+// means the network interface here, as in netlink.
+
 #include "runtime/live/addresses/vip_worker.hpp"
 
 #include "runtime/core/transport/posix_error.hpp"

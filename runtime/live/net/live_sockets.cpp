@@ -1,3 +1,9 @@
+// Three classes build on each other, and all run on the event loop:
+// - polled_socket registers one descriptor with CAF's loop, and calls a function for each event.
+// - live_stream is one client's connection. It tells its user when to read or write, and holds no
+//   buffer but that for one TLS record.
+// - live_listener accepts the connections of a port, and wraps each in a live_stream.
+
 #include "runtime/live/net/live_sockets.hpp"
 
 #include "runtime/caf/call_on_loop.hpp"

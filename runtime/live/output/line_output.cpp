@@ -1,3 +1,7 @@
+// write() appends a line to the queue of its stream, and wakes the writer thread. That thread
+// repeats state::run(): it waits until a stream with lines has room, and writes the next part of
+// the oldest line. A *drop notice* is the line that stands in for the lines that were dropped.
+
 #include "runtime/live/output/line_output.hpp"
 
 #include "runtime/core/transport/socket.hpp"

@@ -1,3 +1,13 @@
+// The event loop publishes its running handler in set_current_handler(). It must never wait for the
+// watchdog, so the two share the data through a seqlock: the reader repeats if a write has
+// overlapped.
+//
+// The watchdog thread calls check() periodically, which looks for four things:
+// 1. A *pause*: the watchdog itself has not run for a long time, so the whole process was stopped.
+// 2. A *slow* handler, which has returned after running for long.
+// 3. An *endless* handler, which has exceeded its timeout. The node is then ended.
+// 4. A *stall*: the loop has not finished an iteration, because of one handler or many.
+
 #include "runtime/live/posix/stall_detector.hpp"
 
 #include <fmt/format.h>

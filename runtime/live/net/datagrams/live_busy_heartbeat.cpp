@@ -1,3 +1,11 @@
+// Two threads use this class, and `mutex_` guards the state of the peers:
+// - The event loop reports what happens on the links, and asks which peers are busy.
+// - The transport's thread runs send_heartbeats() on a timer, and receive() for each datagram.
+//
+// A node is *busy* while its event loop is held up, and its peers then keep it as alive. It is
+// *stalled* once that has lasted too long or is caused by the disk, and then it stops sending. An
+// *incarnation* identifies one run of a node's process.
+
 #include "runtime/live/net/datagrams/live_busy_heartbeat.hpp"
 
 #include "runtime/live/net/links/link_connection.hpp"

@@ -1,3 +1,10 @@
+// curl_transport::exchange(), at the end of the file, runs one request on the calling thread:
+// 1. curl_library loads libcurl, once for the process.
+// 2. take_connection() finds an idle connection to the URL's origin, or makes a new one. libcurl
+//    keeps its connections in a "multi handle", so each curl_connection is one such handle.
+// 3. curl_transfer sets the options, and drives libcurl until the response is complete.
+// 4. If the server has left the connection open, it returns to the idle ones.
+
 #include "runtime/live/net/http/curl_transport.hpp"
 
 #include <understudy/service.hpp>

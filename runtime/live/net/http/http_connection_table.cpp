@@ -1,3 +1,14 @@
+// The table has one list of connections for each phase, ordered from the least to the most recently
+// active. move() is the only function that changes a phase, and it also does the accounting of the
+// memory. To *shed* is to close other connections until the table is within its limit again.
+//
+// A connection asks for room as its request proceeds: claim_share() after the login, admit_body()
+// for each part of the body, admit_request() before the handler, and admit_stream() before a
+// streamed response. Each returns nullopt, or the response that refuses the request.
+//
+// A *share* is one user's part of a limit. The *reserve* is the part of the limit on requests that
+// is kept for operators and for the probes of load balancers.
+
 #include "runtime/live/net/http/http_connection_table.hpp"
 
 #include "runtime/live/net/descriptor_budget.hpp"

@@ -1,3 +1,15 @@
+// An *exchange* is the state of one response, which two sides share under its mutex:
+// - The handler, on any thread, changes it through an http_reply, and wakes the socket thread.
+// - The exchange_driver, on the socket thread, passes each change on to the transport.
+//
+// An exchange begins as `waiting`. It then becomes `responded`, or else `streaming` and later
+// `finished` or `aborted`. The driver finally makes it `closed`, after which the handler's calls do
+// nothing. The *fallback* is the response that the driver sends if the handler does not respond in
+// time. An exchange is *abandoned* once its client has gone.
+//
+// The file has the http_mailbox, which carries work between the threads, then the handler's side,
+// the account of unsent output, and the driver.
+
 #include "runtime/live/net/http/http_exchange.hpp"
 
 #include "runtime/live/net/http/http_connection_table.hpp"

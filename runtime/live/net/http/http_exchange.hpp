@@ -55,12 +55,12 @@ class http_mailbox {
   std::condition_variable worker_has_items_;
   std::vector<item> socket_items_;
   std::deque<item> worker_items_;
-  /// Fair queuing: each work item is keyed by the value of `converted_bytes_` at which the work
-  /// item would end if the worker served all work items in parallel. Small work items go first, and
-  /// large work items do not starve.
+  /// Fair queuing: each conversion is keyed by the value of `converted_bytes_` at which it would
+  /// end if the worker served all of them in parallel. Small ones go first, and large ones do not
+  /// starve.
   std::multimap<std::uint64_t, std::pair<std::size_t, item>> conversions_;
-  std::uint64_t converted_bytes_ =
-      0;  ///< The sum of a waiting work item's equal shares of the work.
+  /// The sum of a waiting conversion's equal shares of the work.
+  std::uint64_t converted_bytes_ = 0;
   bool closed_ = false;
 };
 

@@ -1,3 +1,18 @@
+// The classes, from one socket up to the whole server:
+// - client_socket moves bytes, with or without TLS. It gives its owner a *turn* whenever input has
+//   arrived, output has left or a timer has expired. It sends the output in *pieces*, each of which
+//   the client must take within a deadline.
+// - http_connection is the state machine of one client. In each turn, it advances through its
+//   stages as far as it can: read a request, call the handler, send the response, and start over.
+// - connection_dispatcher assigns each new connection to a socket thread.
+// - http_loop is the event loop of one socket thread.
+// - http_server starts and stops the threads.
+//
+// The limits are in http_connection_table.cpp, and an exchange_driver (http_exchange.cpp) takes a
+// request from the handler's call to the end of the response. A request's *head* is its request
+// line and headers. A *stage* is a state of http_connection, and a *phase* is its state in the
+// table.
+
 #include "runtime/live/net/http/http_server.hpp"
 
 #include "runtime/core/config/node_endpoints.hpp"

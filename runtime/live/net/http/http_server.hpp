@@ -109,14 +109,13 @@ class http_reply {
 
   /// Runs `item` on the calling thread. If `item` throws, the response has status 500.
   void run(const std::function<void()>& item) const;
-  /// Queues a call of run(work item) for the worker thread, which runs work items in order.
+  /// Queues a call of run(item) for the worker thread, which runs its work items in order.
   void run_on_worker(std::function<void()> item) const;
-  /// Like run_on_worker(), for a work item that converts `bytes` of a client's data. Such work
-  /// items run after all other work items, and a small work item overtakes large work items.
+  /// Like run_on_worker(), for an item that converts `bytes` of a client's data. Such conversions
+  /// run after all other work items, and a small one overtakes large ones.
   void convert_on_worker(std::size_t bytes, std::function<void()> item) const;
-  /// Queues a call of run(work item) for the socket thread. The work item must be short. The work
-  /// item runs after the sockets that are ready now have been served, so a handler can collect a
-  /// batch of requests.
+  /// Queues a call of run(item) for the socket thread. The item must be short. It runs after the
+  /// sockets that are ready now have been served, so a handler can collect a batch of requests.
   void run_on_socket_thread(std::function<void()> item) const;
 
  private:

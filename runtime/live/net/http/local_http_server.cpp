@@ -1,3 +1,10 @@
+// The path of a request:
+// 1. On the program's thread, submit() checks the origin and gets a *ticket* from the
+//    local_request_account. A ticket holds the request's share of the limits until it is destroyed.
+// 2. On the loop's thread, an entry is created, whose exchange_driver calls the handler.
+// 3. Whenever the handler or the program changes something, or a timer expires, loop::update()
+//    advances the driver, which passes the response to the program's local_exchange.
+
 #include "runtime/live/net/http/local_http_server.hpp"
 
 #include "runtime/core/transport/entity_path.hpp"

@@ -1,3 +1,11 @@
+// Beast does the parsing, but never sees raw input. beast_parser filters the input first:
+// 1. take_line() collects one line, and applies the limits and the stricter rules.
+// 2. end_line() passes the collected lines to Beast. Only the data of a body goes there directly.
+// 3. Beast calls the on_*_impl() functions, which check the parts and fill in the request.
+//
+// The *head* is the request line with the headers. The first reject() ends the parsing, and its
+// response becomes `rejection`.
+
 #include "runtime/live/net/http/request_parser.hpp"
 
 #include "runtime/core/transport/entity_path.hpp"

@@ -1,3 +1,12 @@
+// A *seed* is a running node through which a new node joins. ask_to_join() is the one exchange with
+// a seed: connect, authenticate the seed, send JoinRequest, and read the reply with the cluster
+// view. The public functions use it in these ways:
+// - preview_join() only fetches the view, and changes nothing.
+// - commit_join() makes the node a member. Meanwhile, it answers the seed's *probe*, a connection
+//   in the other direction that tests this node's address.
+// - refresh_view() and find_view() fetch a view for a node that starts again.
+// - find_grown_cluster() keeps a node with an empty disk from creating a second cluster.
+
 #include "runtime/live/net/join/join_client.hpp"
 
 #include "messages/text.hpp"

@@ -1,3 +1,13 @@
+// serve() runs on the event loop, and hands the request to the I/O thread. There, decide_join()
+// takes it through these steps, any of which may end it:
+// 1. decide_locally() authenticates it against this node's view.
+// 2. The controller, which leads the metadata group, returns the current view, and the request is
+//    authenticated again. A *preview* asks only for the view, and ends here at the latest.
+// 3. dial_back() checks that the new node can be reached at its address.
+// 4. commit_at_controller() adds the node to the cluster.
+//
+// answer_join() then records the outcome, and the link broker sends the reply.
+
 #include "runtime/live/net/join/join_server.hpp"
 
 #include "messages/text.hpp"

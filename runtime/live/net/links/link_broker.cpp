@@ -1,3 +1,16 @@
+// How node a gets a link to node b:
+// 1. On node a, dial() connects on the I/O thread, and on_dial_finished() takes the socket. On node
+//    b, on_accepted() takes the other end.
+// 2. With TLS, decrypt() runs the TLS handshake on both nodes.
+// 3. Node a sends Hello. On node b, on_handshake_frame() checks it, and on_valid_hello() replies
+//    with a Hello of its own, which node a checks in the same way.
+// 4. Each node calls establish(). From then on, on_frame() delivers the frames to the actors.
+// 5. When the connection closes, on_link_lost() dials again.
+//
+// In a link_connection, `dialed` is the peer that this node has dialed, and is null for an inbound
+// connection. `peer` is null until step 4. A *query* is a connection that carries one request and
+// one reply in place of a link: a join, or a question for the peers' addresses.
+
 #include "runtime/live/net/links/link_broker.hpp"
 
 #include "runtime/caf/systems.hpp"

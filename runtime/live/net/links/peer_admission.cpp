@@ -1,3 +1,11 @@
+// check() applies the rules to a Hello, and the functions after it are its single rules. The rest
+// of the file reports rejections. The rules know these kinds of senders:
+// - A *former member* has been removed from the cluster or replaced, and is rejected.
+// - A *guest* is missing in this node's view, but announces a newer view. It has probably joined
+//   while this node was away, and is admitted, so that this node can fetch that view.
+// - A *clone* has the name of a linked peer, but is another process in another place.
+// - A *foreign* node belongs to another cluster of the same name.
+
 #include "runtime/live/net/links/peer_admission.hpp"
 
 #include "runtime/config_file/node_validator.hpp"

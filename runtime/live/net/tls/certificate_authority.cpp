@@ -1,3 +1,14 @@
+// The chain of trust has up to three levels:
+// 1. The *root*, from create_authority(). It signs the certificates of nodes and users directly in
+//    issue_certificate().
+// 2. The *cluster's authority*, an intermediate one from create_cluster_authority().
+// 3. The certificate of a node that joins with a token. The node creates its key and a signing
+//    request, sign_request() signs it at the controller, and install_certificate() stores the
+//    result.
+//
+// The first half of the file wraps OpenSSL, and sign_key() creates every certificate. A *bundle* is
+// a PEM text with several certificates.
+
 #include "runtime/live/net/tls/certificate_authority.hpp"
 
 #include "runtime/core/transport/posix_error.hpp"

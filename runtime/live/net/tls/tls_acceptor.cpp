@@ -1,3 +1,16 @@
+// One thread runs worker::run(), a loop around epoll. Each connection is in one of three queues:
+// 1. `silent_`: it is accepted, and the client has sent nothing yet. A rejected connection also
+//    ends here, while its remaining input is discarded.
+// 2. `waiting_`: its first bytes have arrived, and it waits for its turn. The bytes stay in the
+//    kernel.
+// 3. `begun_`: OpenSSL is running its handshake. If further input has arrived, `resumable_` lists
+//    it.
+//
+// After the handshake, hand_over() passes the connection to the server.
+//
+// A connection gets a new *serial* number whenever it enters a queue. The number is its key in the
+// queue and in epoll, so each queue is ordered by age, and an outdated event finds nothing.
+
 #include "runtime/live/net/tls/tls_acceptor.hpp"
 
 #include "runtime/core/calls/running_work.hpp"

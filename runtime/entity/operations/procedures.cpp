@@ -64,8 +64,9 @@ void queue_table_procedure(outbox& records, std::uint64_t table, Job::Kind kind,
                            const outbox::message_filler& fill = {}) {
   const auto prefix = table_procedure_prefix(table);
   const bool is_first = records.names(section::procedure, prefix, "", /*count_max=*/1).empty();
-  put_procedure(records, prefix + sortable_hex(records.next_serial()), kind,
-                is_first ? records.records().now_ms() : procedure_never_due_ms, [&](auto procedure) {
+  const std::int64_t due_ms = is_first ? records.records().now_ms() : procedure_never_due_ms;
+  put_procedure(records, prefix + sortable_hex(records.next_serial()), kind, due_ms,
+                [&](auto procedure) {
                   procedure.getJob().setTable(table);
                   if (fill) fill(procedure);
                 });

@@ -15,9 +15,10 @@ namespace understudy::compare {
 
 namespace {
 
-/// Returns false if the nodes would refuse to run the entities of `target` under `combo`.
+/// Returns false if the nodes would refuse to run the entities of `target` under `combo`, which
+/// must be stateful.
 bool supports(const understudy::service& target, const combination& combo) {
-  return has_total_order(combo.replication) || allows_several_writers(target);
+  return has_total_order(*combo.replication) || allows_several_writers(target);
 }
 
 /// Returns the combinations that match the name filters and suit a service in `spec`. Throws

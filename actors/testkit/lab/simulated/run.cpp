@@ -126,7 +126,8 @@ std::string role_of(simulated_cluster& cluster, const combination& combo, std::s
   std::string role = "ready";
   for (const auto* replica : host.replicas()) role = replica->view().role;
   // The simulator calls every replica that accepts writes a leader.
-  if (has_coordinator(combo.replication) && role == "leader") role = "replica";
+  const bool is_leaderless = combo.is_stateful() && has_coordinator(*combo.replication);
+  if (is_leaderless && role == "leader") role = "replica";
   return is_partitioned(cluster, node) ? role + ", partitioned" : role;
 }
 

@@ -1,3 +1,14 @@
+// The actor has three tasks. Once per second, on_checked() takes a step in each.
+//
+// 1. It ends the node if the data directory is no longer in place.
+// 2. It maintains the *directory id*, by which the cluster tells a node's current directory from an
+//    earlier one. An id has a *generation*, and the view *names* one id for each node. An id is
+//    *ahead* if its generation is later than that of the named id. create_id() and catch_up_id()
+//    store such an id, and announce_id() has the view name it. From then on, the cluster refuses
+//    the earlier directory.
+// 3. It reports *last copies*: files that a replica has set aside, and that may hold the only copy
+//    of committed writes.
+
 #include "actors/node/data_directory_monitor.hpp"
 
 #include "actors/admin/status/admin_actor.hpp"
@@ -38,7 +49,8 @@ class data_directory_monitor final : public node_actor {
   caf::behavior make_behavior() override {
     register_as(data_directory_monitor_key());
     schedule_check();
-    // A simulated_cluster has no operator who could empty a directory that is refused.
+    // A node without settings belongs to a simulated_cluster. It gets no directory id, because no
+    // operator could empty a directory that is refused.
     if (node().access.settings) create_id();
 
     // Report the last copies that an earlier run has set aside.
@@ -58,7 +70,8 @@ class data_directory_monitor final : public node_actor {
     check_last_copies();
   }
 
-  /// Stops the node even if the mark cannot be stored. The peers then reject the next start.
+  /// Marks the directory as that of a former member, and stops the node. Stops it even if the mark
+  /// cannot be stored, because the peers then reject the next start.
   void stop_node(exclusion what) {
     const auto text = former_member_text(node().name, what);
     run_on_lane(
@@ -66,8 +79,11 @@ class data_directory_monitor final : public node_actor {
         [this, text](const status&) { quit(permanent_failure(text)); });
   }
 
-  /// Keeps the id of a new directory ahead of the view, until a view names it. The node's first
-  /// view may come from a peer that has missed the naming of the previous directory.
+  /// Gives a new directory its id. Repeats itself with each heartbeat, until a view names that id.
+  ///
+  /// The id must have a later generation than that of the node's previous directory. One look at
+  /// the view is not enough for that, because the node's first view may be old, and not name the
+  /// previous directory yet. So the id is stored again whenever a view has overtaken it.
   void create_id() {
     if (node().identity->directory_id() != 0) return;
     const auto repeat = [this] { after(node().timing.heartbeat, [this] { create_id(); }); };
@@ -103,7 +119,9 @@ class data_directory_monitor final : public node_actor {
         });
   }
 
-  /// Moves the id of an older copy or disk image past the starts that its original has had since.
+  /// Advances the id of a directory that is an older copy or disk image of the one that the view
+  /// names. The original has advanced its generation since the copy was made, and the copy must get
+  /// ahead of that in order to be named.
   void catch_up_id() {
     const auto view = node().view();
     const auto* own = view->find(node().id);
@@ -123,6 +141,7 @@ class data_directory_monitor final : public node_actor {
         });
   }
 
+  /// Asks the controller to name this directory's id in the view, if that id is ahead.
   void announce_id() {
     const auto view = node().view();
     const auto* own = view->find(node().id);
@@ -160,6 +179,7 @@ class data_directory_monitor final : public node_actor {
         [this](const last_copies& found) { report(found); });
   }
 
+  /// Updates `last_copies_` for the directories in `found`, and publishes a notice for each copy.
   void report(const last_copies& found) {
     // A directory that could not be read is not in `found`, and keeps its notices.
     for (const auto& [directory, patterns] : found)
@@ -243,8 +263,12 @@ class data_directory_monitor final : public node_actor {
   last_copies last_copies_;  ///< Only the directories that have had a last copy at the last check.
 };
 
-/// Advances the generation of the directory `id` if the view names it, and returns the new id. The
-/// replicas compact no counter until a view names that id, and so refuses any interim directory.
+/// Advances the generation of the directory `id` if the view names it, and returns the new id.
+///
+/// Suppose that the node has meanwhile run on an *interim* directory, because its volume was not
+/// mounted. That directory is one generation ahead, and would replace this one at the next failed
+/// mount (former_member_mark.hpp). Once a view names the new id, the cluster refuses the interim
+/// directory. Until then, the multi-writer replicas compact no counter.
 std::uint64_t outdate_interim_directory(const node_context& node, std::uint64_t id) {
   const auto view = node.view();
   const auto* own = view->find(node.id);

@@ -1,3 +1,14 @@
+// The file has two parts. validate_entities() runs once for a program, and throws for the mistakes
+// that the compiler cannot find. attach_entities() runs for each node. It creates the node's
+// entity_host, and installs observe_commit(), which tells the entity runtime of each commit.
+//
+// - A *receiver* is anything that a message can address: an entity type, an effect or a plain
+//   actor.
+// - A *hidden* record is one that the framework stores for entities, such as a timer or a message.
+// - The *work index* lists the hidden records that call for work, and the *relay* is the actor that
+//   does that work.
+// - The *watch hub* is the actor that tells watchers when an entity has changed.
+
 #include "actors/node/entity_setup.hpp"
 
 #include "actors/application/entity/relay.hpp"
@@ -33,6 +44,7 @@ const char* single_writer_feature(const detail::receiver_info& entity) {
   return nullptr;
 }
 
+/// Returns true if `entity` has messages or timers, and would be harmed by handling one twice.
 bool needs_exactly_once(const detail::receiver_info& entity) {
   return entity.uses_messages && !entity.tolerates_repeats;
 }
@@ -54,8 +66,10 @@ void validate_entity_pattern(const std::string& service, const detail::receiver_
         "; if only another class with its state struct sends or sets timers, give each its own"};
 }
 
-/// Throws if `sender` sends to a class that is not among the `added` class ids. Checks nothing if
-/// the program omits another class with the same state type, because the send may be in that class.
+/// Throws if `sender` sends to a class that is not among the `added` class ids.
+///
+/// The sends are recorded for a state type, which several classes may share. If the program has not
+/// added one of those classes, a send may belong to that unused class, so nothing is checked.
 void validate_send_targets(const detail::receiver_info& sender,
                            const std::set<std::string>& added) {
   if (sender.usage == nullptr || !std::ranges::includes(added, sender.usage->classes)) return;
@@ -96,7 +110,10 @@ void validate_lists(const detail::receiver_info& entity,
 }
 
 /// Returns the hash by which the watch hub knows the changed record, or nullopt if no watch reads
-/// the record. Each change of a row comes with a change of its entity's summary.
+/// the record.
+///
+/// A watch reads an entity's own record, a stored reply, or the rows of an entity's tables. The
+/// rows need no hash of their own, because each change of a row also changes the entity's summary.
 std::optional<std::uint64_t> watched_hash(std::string_view stored_key,
                                           const std::optional<entities::hidden_key>& hidden) {
   if (!hidden || hidden->section == entities::section::reply) return key_hash(stored_key);

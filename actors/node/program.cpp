@@ -1,3 +1,17 @@
+// make_program() validates the application once, and returns the function that starts a node. For
+// each node, that function calls start_node_actors(), which completes a node_plan, and spawns this
+// tree:
+//
+//   root_spec()        the node's part in the cluster, and the replicas
+//     serving_spec()   the actors that use the replicas: gateways, frontends, the program's own
+//
+// The file defines these from the leaves up: the `*_child()` functions each describe one child of a
+// supervisor. The public validation functions and the lists of services come last.
+//
+// A *plain actor* is an actor of the program that stores no records. A *singleton* is a plain actor
+// that runs on only one node at a time. A *gateway* takes the node's requests to one service. A
+// child's *drain timeout* is the time that it gets to stop before it is killed.
+
 #include "actors/node/program.hpp"
 
 #include "actors/admin/dashboard/dashboard_actor.hpp"
@@ -60,11 +74,15 @@ struct node_plan {
   std::vector<reported_service> reported;  ///< The services that appear in the node's status.
   limits_adjuster adjust_limits;
   std::shared_ptr<const program_schemas> schemas;
+
+  // The remaining members belong to one node, and start_node_actors() sets them.
+
+  /// The versions of the program that the view's schema catalog must come to list.
   std::shared_ptr<const std::vector<program_schemas>> versions = {};
   std::shared_ptr<const cluster_config> complete_config = {};  ///< See with_all_groups().
   engine_ptr rocks = {};                                       ///< Null if no service uses RocksDB.
-  std::shared_ptr<node_status_table> node_table = {};
-  std::shared_ptr<child_registry> root_children = {};
+  std::shared_ptr<node_status_table> node_table = {};          ///< The failure detector's results.
+  std::shared_ptr<child_registry> root_children = {};  ///< The children of the root supervisor.
 };
 using plan_ptr = std::shared_ptr<node_plan>;
 
@@ -99,6 +117,7 @@ singleton_config singleton_settings(const node_context& node, const node_plan& p
   return configured != nullptr ? *configured : default_singleton(name, node.timing);
 }
 
+/// Lists the plain actors that other nodes can call through the actor proxy.
 std::vector<proxied_actor> proxied_actors(const node_context& node, const node_plan& plan) {
   std::vector<proxied_actor> actors;
   for (const auto& each : plan.application.actors) {
@@ -144,13 +163,16 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
           .must_start = true};
 }
 
+/// Returns true if the actor's stop() is a coroutine, which may wait before the actor ends.
 bool stops_in_steps(const app_actor& definition) {
   const auto& described = definition.connection ? definition.connection : definition.receiver;
   return !definition.is_singleton() && described && described->stop.make_coroutine != nullptr;
 }
 
-/// Returns the time in which an actor on each node, or the listener of a port, must end. They stop
-/// one after another, so those whose stop() can wait share the time for it.
+/// Returns the time in which an actor on each node, or the listener of a port, must end.
+///
+/// The supervisor stops its children one after another. The actors whose stop() may wait therefore
+/// divide `actor_stop_timeout` among them, so that the node's stop does not grow with their number.
 duration drain_timeout_of(const app_actor& definition, const app& application) {
   if (!stops_in_steps(definition)) return child_spec{}.drain_timeout;
   const auto sharing = std::ranges::count_if(application.actors, stops_in_steps);
@@ -159,6 +181,7 @@ duration drain_timeout_of(const app_actor& definition, const app& application) {
   return definition.connection ? gateway_drain_timeout + share : share;
 }
 
+/// Returns a listener for each port of on_each_connection() for which this node has an address.
 std::vector<child_spec> listener_children(const node_ptr& node, const node_plan& plan) {
   std::vector<child_spec> children;
   const auto* local = plan.config->find_node(node->name);
@@ -238,9 +261,10 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
 /// Returns the shutdown timeout of the "serving" supervisor: 8 s for the services plus the longest
 /// drain timeout of a singleton.
 duration drain_timeout_of(const node_plan& plan) {
-  duration longest = seconds{8};
+  constexpr seconds services_drain_timeout{8};
+  duration longest = services_drain_timeout;
   for (const auto& each : plan.config->singletons)
-    longest = std::max<duration>(longest, each.drain_timeout + seconds{8});
+    longest = std::max<duration>(longest, each.drain_timeout + services_drain_timeout);
   return longest;
 }
 
@@ -331,8 +355,11 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   return spec;
 }
 
-/// Returns null if no span would have a destination. A useless `sample` is no reason to refuse the
-/// start, because only a running cluster can change its settings.
+/// Returns the node's tracer, which passes spans to the exporter and to the program's `hook`.
+/// Returns null if there is neither.
+///
+/// The setting `sample` is then useless, but causes only a log line. Refusing to start would be a
+/// trap, because only a running cluster can change its settings.
 std::shared_ptr<tracer> make_tracer(const node_context& node, const tracing_config& settings,
                                     span_hook hook) {
   if (!settings.endpoint.empty())
@@ -519,12 +546,14 @@ node_program make_program(const app& application, const cluster_config& config,
           " cannot have partitions: the service does not declare which records the request " +
           unroutable->request.getShortDisplayName().cStr() + " accesses; call declare_keys()"};
   }
-  const node_plan shared{application,
-                         std::make_shared<const cluster_config>(config),
-                         make_vip_manager,
-                         std::move(names),
-                         adjust_limits,
-                         std::make_shared<const program_schemas>(
+
+  // Each node of the program starts from a copy of this plan.
+  const node_plan shared{.application = application,
+                         .config = std::make_shared<const cluster_config>(config),
+                         .make_vip_manager = make_vip_manager,
+                         .reported = std::move(names),
+                         .adjust_limits = adjust_limits,
+                         .schemas = std::make_shared<const program_schemas>(
                              describe_stored_types(application.services, application.version))};
   return [shared](caf::actor_system& system, const starting_node_ptr& node) {
     return start_node_actors(shared, system, node);

@@ -1,3 +1,16 @@
+// A command uses the client in this order:
+//
+// 1. connect() asks each node which partitions it stores, and *reserves* the node. A reserved node
+//    serves no other backup or restore, until the destructor releases it or the reservation
+//    expires.
+// 2. run() and run_anywhere() carry out one *step* of the protocol (take_backup.hpp,
+//    restore_backup.hpp) in a set of partitions, and return one result for each partition.
+// 3. write() and adopt_schemas() send data that may exceed one request.
+//
+// The code of an error tells the caller what to do. `unreachable` may pass, so another attempt or
+// another node may help. `frozen` means that a backup has frozen the partition. All other codes are
+// permanent.
+
 #include "actors/cluster/backup/agent_client.hpp"
 
 #include "runtime/core/transport/message.hpp"
@@ -217,7 +230,9 @@ step_results agent_client::run_anywhere(step action, const partition_set& target
   auto remaining = targets;
   for (const auto& node : nodes())
     for (auto& [partition, outcome] : run(node, action, remaining, {}, backup_id)) {
-      // With several writers, a replica may still have a freeze that the others have erased.
+      // A success or a permanent error settles the partition. After `unreachable`, the next node
+      // tries. So it does after `frozen`: with several writers, this node's replica may still have
+      // the marker of a freeze that the other replicas have erased.
       const auto code = outcome ? errc::none : outcome.error().code;
       if (code != errc::unreachable && code != errc::frozen) remaining.erase(partition);
       results.insert_or_assign(partition, std::move(outcome));

@@ -1,3 +1,18 @@
+// Each call of a command carries one *step*. on_call() dispatches it, and the sections of the class
+// follow: schemas, the reservation, and the steps in partitions for a backup and for a restore.
+//
+// - An *attempt* is one run of a command. It first *reserves* the node, so that no other command
+//   interferes. Each call renews the reservation.
+// - A *position* says which writes a replica has: a log index, or a version vector if the partition
+//   has several writers.
+// - To *pin* a partition is to start a snapshot of its local replica, which the command reads
+//   later.
+// - To *stage* records is to collect the parts of one write, which may exceed an HTTP body.
+//
+// A step reaches a partition in one of two ways. in_replica() runs a function in the actor of the
+// local replica. submit() sends a replicated request, which any node can do. In both cases, the
+// callback runs in this actor.
+
 #include "actors/cluster/backup/backup_agent.hpp"
 
 #include "actors/client/gateway_client.hpp"
@@ -39,6 +54,7 @@ constexpr std::size_t read_reply_bytes = 2u << 20;
 /// The longest pause that the agent asks for between two reads.
 constexpr duration read_rest_max = 100ms;
 
+/// One partition of a service that this node knows.
 struct partition_ref {
   const entities::hosted_service* owner = nullptr;
   std::uint32_t index = 0;
@@ -82,6 +98,7 @@ class result_collector {
   responder respond_;
 };
 
+/// A snapshot that a replica keeps unchanged until the command has read it.
 struct pinned_snapshot {
   partition_ref partition;
   std::shared_ptr<snapshot_export> snapshot;
@@ -93,7 +110,7 @@ struct reservation {
   time_point last_used{};
   std::shared_ptr<export_budget> budget = std::make_shared<export_budget>();
   std::map<std::string, pinned_snapshot> pins = {};  ///< Keyed by partition_ref::name().
-  std::uint64_t read_count = 0;
+  std::uint64_t read_count = 0;     ///< The number of the next `read` that the command may send.
   std::string staged_records = {};  ///< The parts of a write that have arrived so far.
 };
 
@@ -166,7 +183,8 @@ class backup_agent final : public node_actor {
       default: break;
     }
 
-    // All others rely on the pinned snapshots or staged records of this attempt, or on being alone.
+    // All other steps need the reservation. They use the snapshots or the staged records of this
+    // attempt, or must not run at the same time as the steps of another command.
     if (!is_reserved) return call.respond(lost_reservation_reply());
     switch (request.getStep()) {
       case step::READ: return start_read(request, call.respond);
@@ -212,8 +230,8 @@ class backup_agent final : public node_actor {
     out.setLocalVersions(kj::ArrayPtr<const std::uint64_t>{versions.data(), versions.size()});
     out.setRetiringPartitions(kj::ArrayPtr<const std::uint32_t>{retiring.data(), retiring.size()});
     out.setReplicas(replicas);
-    // Even with `all`, a request may choose `quorum`, and must then be as safe as with that
-    // default.
+    // Report the smallest write quorum that an acknowledged write may have had. Even if the
+    // service's default is `all`, a request may have chosen `quorum`.
     out.setWriteQuorum(level == acknowledgement::async ? 1 : replicas / 2 + 1);
   }
 
@@ -230,8 +248,9 @@ class backup_agent final : public node_actor {
     });
   }
 
-  /// Waits briefly until all nodes have stored the new view, so that they check their next start
-  /// against it even if they reach no peer.
+  /// Has the controller add a backup's schema catalog to the cluster view, once all parts of the
+  /// catalog have arrived. Before it responds, waits briefly until all nodes have stored that view,
+  /// so that they check their next start against it even if they reach no peer.
   void adopt_schemas(BackupRequest::Reader request, const responder& respond) {
     if (const auto staged = stage_records(request); !staged)
       return respond(error_reply(staged.error().text));
@@ -370,8 +389,11 @@ class backup_agent final : public node_actor {
 
   // -- Backup
 
+  /// Returns a position that a replica must reach in order to have the acknowledged writes.
+  ///
   /// With one leader, a linearizable read finds a log index that covers all acknowledged writes.
-  /// With several writers, each replica knows only the writes that the replica has applied.
+  /// With several writers, no replica knows all writes. The result is then only the position of the
+  /// local replica, and the command has to ask several replicas.
   void locate(const partition_ref& partition, const step_callback& on_result) {
     if (partition.owner->is_multi_writer)
       return in_replica(
@@ -388,6 +410,8 @@ class backup_agent final : public node_actor {
         });
   }
 
+  /// Starts a snapshot of the local replica once that has reached `position`, and keeps the
+  /// snapshot for the reads.
   void pin(const partition_ref& partition, const std::string& position,
            const step_callback& on_result) {
     if (reserved_->read_count > 0)
@@ -470,7 +494,8 @@ class backup_agent final : public node_actor {
         });
   }
 
-  /// A read is not repeatable, so a repeated or reordered request is an error.
+  /// Starts a reply with the next chunks of the snapshots. Reading consumes the chunks, so a
+  /// repeated or reordered request cannot be served, and is an error.
   void start_read(BackupRequest::Reader request, const responder& respond) {
     if (request.getOffset() != reserved_->read_count)
       return respond(error_reply("a part of the snapshot was lost; run the command again"));
@@ -479,7 +504,10 @@ class backup_agent final : public node_actor {
         std::make_shared<pending_read>(pending_read{request.getAttemptId(), respond, now()}));
   }
 
-  /// Reads the snapshot that uses the most memory, and so bounds the memory of all snapshots.
+  /// Adds chunks to `read`, one at a time, until the reply is full or all snapshots are complete.
+  ///
+  /// A snapshot holds memory for the old values of the records that change before they are read.
+  /// Reading frees that memory, so the snapshot that holds the most goes first.
   void continue_read(const std::shared_ptr<pending_read>& read) {
     if (!touch_reservation(read->attempt_id)) return read->respond(lost_reservation_reply());
     auto& pins = reserved_->pins;
@@ -496,14 +524,19 @@ class backup_agent final : public node_actor {
         [this, read, partition = next.partition](result<std::string> chunk) {
           if (!chunk)
             return read->respond(error_reply(partition.name() + ": " + chunk.error().text));
-          read->bytes += chunk->size() + 1024;  // Also bounds the number of empty chunks.
+          // The overhead also bounds the number of empty chunks in one reply.
+          constexpr std::size_t chunk_overhead_bytes = 1024;
+          read->bytes += chunk->size() + chunk_overhead_bytes;
           read->chunks.emplace_back(partition, std::move(*chunk));
           continue_read(read);
         });
   }
 
-  /// Returns the pause that leaves most of the node's time to the clients. A read takes longer on a
-  /// busy node. There is no pause while old values pile up, because only reads free that memory.
+  /// Returns how long the command should rest before its next read.
+  ///
+  /// A rest of three times the length of this read leaves most of the node's time to the clients,
+  /// and grows on a busy node. If the snapshots hold more than a quarter of their memory budget,
+  /// there is no rest, because only reads free that memory.
   duration rest_after(const pending_read& read) const {
     const auto& budget = *reserved_->budget;
     if (budget.bytes > budget.bytes_max / 4) return 0ms;
@@ -570,7 +603,7 @@ class backup_agent final : public node_actor {
   }
 
   std::shared_ptr<const cluster_config> config_;
-  std::shared_ptr<const schema_catalog> versions_;
+  std::shared_ptr<const schema_catalog> versions_;  ///< The program versions that this node knows.
   gateway_client gateways_{*this};
   std::optional<reservation> reserved_;
 };

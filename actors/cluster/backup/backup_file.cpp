@@ -109,7 +109,8 @@ class file_reader {
 
   status handle_block(BackupBlock::Reader block) {
     // The manifest must be the first block, and must not come again.
-    if (block.isManifest() == manifest_.has_value()) return damaged("the blocks are out of order");
+    const bool is_first_block = !manifest_.has_value();
+    if (block.isManifest() != is_first_block) return damaged("the blocks are out of order");
     if (block.isManifest()) return handle_manifest(block.getManifest());
     if (block.isRecords()) return handle_records(block.getRecords());
 
@@ -160,8 +161,8 @@ class file_reader {
   const file_visitor& visit_;
   std::optional<manifest> manifest_;
   totals progress_;
-  std::uint64_t block_offset_ = 0;
-  std::uint64_t checksum_ = 0;
+  std::uint64_t block_offset_ = 0;  ///< The start of the current block, for error messages.
+  std::uint64_t checksum_ = 0;      ///< Of the previous block, and the seed for the next one.
   bool has_summary_ = false;
 };
 

@@ -1,3 +1,16 @@
+// A restore calls survey() for each block of the file, and then finish_survey(). In a second pass,
+// it calls rewrite() for each block, and finally write_positions().
+//
+// - A *hidden record* is one that the framework stores for entities, such as a timer. Its *section*
+//   says which kind of record it is.
+// - The *parts* of an old partition are the new partitions into which it is split.
+// - The *home* of a record is its new partition.
+// - A *channel* carries numbered messages from one partition to another. The sender stores the
+//   messages, a *tail* for the newest one, and a *head* for those that are delivered. The receiver
+//   stores its progress in an *inbox*.
+// - A *serial* is a partition's counter for ids.
+// - A *procedure* is stored work that takes many steps, such as a broadcast.
+
 #include "actors/cluster/backup/repartitioner.hpp"
 
 #include "runtime/core/records/key_hash.hpp"
@@ -93,10 +106,12 @@ struct repartitioner::hidden_record {
     return {service, key.partition, std::move(to.service), to.partition, to.writer};
   }
 
+  /// Passes a record of the same section to `sink`, for the new partition `to`.
   status write(const record_sink& sink, std::uint32_t to, std::string_view name,
                std::string_view new_value) const {
     return sink(service, to, entities::hidden_key{to, key.section, name}.stored(), new_value);
   }
+  /// Passes this record to `sink`, unchanged except for its partition.
   status move(const record_sink& sink, std::uint32_t to) const {
     return write(sink, to, key.name, value);
   }
@@ -172,7 +187,8 @@ status repartitioner::survey_record(const hidden_record& record) {
       break;
     }
     case section::serial: {
-      // Any other serial belongs to a run of a multi-writer replica, which has ended.
+      // Only the serials named "" and "0" outlast a restore. Any other serial belongs to one run of
+      // a multi-writer replica, and that run has ended.
       if (!record.key.name.empty() && record.key.name != "0") break;
       const stored_position position{record.value};
       auto& highest = found.serials[std::string{record.key.name}];
@@ -211,9 +227,12 @@ status repartitioner::survey_record(const hidden_record& record) {
   return done{};
 }
 
-/// A message must precede the later messages of its sender, and so moves with that entity. The
-/// message of an effect, of a fan-out's end or of an operator has no such sender, but is for an
-/// entity of the same partition.
+/// Finds the new sending and receiving partitions of an undelivered message.
+///
+/// An entity's messages must arrive in order, also relative to those that it sends after the
+/// restore. The message therefore goes into the new partition of its sender. The message of an
+/// effect, of a fan-out's end or of an operator has no sending entity in this partition. Its
+/// receiver is in this partition, so such a message follows the receiver.
 void repartitioner::survey_message(const hidden_record& record) {
   const stored_message sent{record.value};
   const auto channel = record.outgoing_channel(record.key.name);
@@ -278,10 +297,12 @@ status repartitioner::rewrite(message::BackupRecords::Reader records,
 status repartitioner::rewrite_record(const hidden_record& record, const record_sink& sink) const {
   const auto name = record.key.name;
   switch (record.key.section) {
+    // write_positions() writes new tails and serials, and the channels start without the others.
     case section::tail:
     case section::head:
     case section::inbox:
-    case section::serial:  // write_positions() replaces these.
+    case section::serial:
+    // These records have a meaning only in the old cluster.
     case section::barrier:
     case section::pause:
     case section::log: return done{};
@@ -363,7 +384,10 @@ status repartitioner::rewrite_procedure(const hidden_record& record,
   return unknown_record_error(record.service, record.key.stored());
 }
 
-/// A cleared table belongs to no entity. Its rows and its sweep only have to stay together.
+/// Returns the new partition that the survey has found for the table or deadline `id`.
+///
+/// The survey may have found none, because a cleared table belongs to no entity any more. Its rows
+/// and the procedure that erases them only have to stay together, so all go to the first part.
 std::uint32_t repartitioner::find_home(const hidden_record& record,
                                        home_list partition_survey::*list, std::uint64_t id) const {
   const auto& partitions = surveys_.at(record.service).partitions;
@@ -374,9 +398,12 @@ std::uint32_t repartitioner::find_home(const hidden_record& record,
   return found != homes.end() && found->first == id ? found->second : record.first_part();
 }
 
-/// An effect's id contains the partition and a serial. The new partition 1 descends from the old
-/// partition 0, but must not repeat the ids of the old partition 1 either, whatever its clock says.
-/// Each partition therefore continues after the highest serial of the whole service.
+/// Writes the tails of the new channels, and the serials of the new partitions.
+///
+/// An effect's id consists of the partition and a serial, and must never repeat. Suppose that two
+/// partitions become four. The new partition 1 descends from the old partition 0, but its ids look
+/// like those of the old partition 1. Each partition therefore continues after the highest serial
+/// of the whole service.
 status repartitioner::write_positions(const record_sink& sink) const {
   status outcome = done{};
   const auto write = [&](const std::string& service, const entities::hidden_key& key,

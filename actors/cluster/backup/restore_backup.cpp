@@ -68,6 +68,7 @@ status check_ownership(const std::vector<service>& services, const manifest& con
                                           foreign_key_message(owner, *foreign, partition)};
 }
 
+/// The state of one restore_backup(). The numbers of the steps are those of restore_backup.hpp.
 class restore_run {
  public:
   restore_run(const transport& nodes, const byte_source& file, const restore_options& options)
@@ -109,7 +110,8 @@ class restore_run {
     return synchronize();
   }
 
-  /// The cluster remembers the backup's schemas before it has any of the records.
+  /// Does what must precede the first write: the survey for a repartitioner, and the adoption of
+  /// the backup's schemas. No record may reach a cluster that does not know its layout.
   status prepare() {
     if (auto prepared = prepare_repartitioner(); !prepared) return prepared;
     return retry(
@@ -159,8 +161,11 @@ class restore_run {
     return inspect_partitions();
   }
 
-  /// Returns true if an earlier attempt has loaded this backup. Fails if the cluster has other
-  /// records.
+  /// Decides from the states of the partitions how the restore goes on:
+  /// - Some are LOADED with this backup, and none has another marker. An earlier attempt has passed
+  ///   step 5, and only step 6 remains. Returns true.
+  /// - Otherwise, if a partition is OCCUPIED, it has records that no restore may erase. Fails.
+  /// - Otherwise, the restore starts from the beginning. Returns false.
   result<bool> inspect_partitions() {
     std::optional<partition_name> occupied;
     bool has_loaded = false;
@@ -188,8 +193,10 @@ class restore_run {
                                             " has records; restore into a new cluster"};
   }
 
-  /// With several writers, a replica that lags could appear empty or lack the marker, and erasing
-  /// an earlier attempt at such a replica would spare some records.
+  /// Waits until the replicas of each multi-writer partition have each other's writes.
+  ///
+  /// A step may run at any replica. One that lags could appear empty, or lack the restore marker.
+  /// If it erased the records of an earlier attempt, it would miss those that it has not received.
   status synchronize() {
     return retry([this] {
       const auto refreshed = agents_.refresh_placement();
@@ -321,7 +328,7 @@ class restore_run {
   const restore_options& options_;
   agent_client agents_;
   manifest content_;
-  bool has_begun_ = false;
+  bool has_begun_ = false;  ///< True once the partitions may have a restore marker.
   bool is_loaded_ = false;  ///< True if an earlier attempt has written all records.
   partition_set partitions_;
   std::map<std::string, std::uint32_t> multiplied_;  ///< See restore_report::multiplied.

@@ -57,8 +57,11 @@ class backup_run {
   }
 
  private:
-  /// Pins all partitions once without a pause. That round finds the nodes that lag, so that
-  /// messages rarely wait for such a node.
+  /// Pins a snapshot of each partition. For the partitions with entities, the snapshots must also
+  /// form a consistent cut.
+  ///
+  /// The first round pins all partitions without a pause of the messages. It finds the nodes that
+  /// lag, so that the second round, which pauses the messages, rarely waits for such a node.
   status pin_snapshots() {
     const auto all = agents_.partitions([](auto&, auto&) { return true; });
     if (all.empty()) return failure{errc::invalid_config, "the cluster has no replicated service"};
@@ -93,8 +96,11 @@ class backup_run {
     return select_sources(with_entities);  // A failed attempt has released some snapshots.
   }
 
-  /// With several writers, a replica executes requests until it has received the marker. The
-  /// marker must also follow, and not race with, the erasure of an earlier marker.
+  /// Stores the marker of a freeze in all replicas of `partitions`.
+  ///
+  /// With several writers, this takes two synchronizations. The first makes the new marker follow
+  /// the erasure of any earlier marker, with which it could otherwise conflict. The second is
+  /// needed because a replica executes requests until it has received the marker.
   status freeze(const partition_set& partitions) {
     if (!agents_.unreachable().empty())
       return failure{errc::unreachable,
@@ -109,7 +115,8 @@ class backup_run {
     return synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true);
   }
 
-  /// Without a pause, the snapshots form a consistent cut only if each has the marker.
+  /// Checks that each snapshot has the marker of the freeze. A backup that relies on a freeze has
+  /// paused no messages, so its snapshots form a consistent cut only in that case.
   status check_freeze() const {
     if (!relies_on_freeze_) return done{};
     for (const auto& [partition, node] : source_of_)
@@ -132,7 +139,8 @@ class backup_run {
     return pin_at_any_node(remaining, {});
   }
 
-  /// Removes the pinned partitions from `remaining`.
+  /// Asks one node after the other to pin those of the `remaining` partitions that it stores, once
+  /// its replica has reached `positions`. Removes the pinned partitions from `remaining`.
   status pin_at_any_node(partition_set& remaining, const position_map& positions) {
     std::map<partition_name, failure> errors;
     for (const auto& node : agents_.nodes()) {
@@ -184,7 +192,8 @@ class backup_run {
     return done{};
   }
 
-  /// Reads from the nodes in turn, so that each node can hand over the old values that it saves.
+  /// Runs step 5. A node keeps the old values of the records that change before they are read, and
+  /// frees them only as they are read. The nodes therefore take turns, one reply at a time.
   status copy_records() {
     std::set<std::string> sources;
     for (const auto& [partition, node] : source_of_) sources.insert(node);
@@ -211,7 +220,8 @@ class backup_run {
     return done{};
   }
 
-  /// Skips the snapshots of earlier rounds that another node has replaced.
+  /// Writes the chunk `records`, if `node` is the source of its partition. A node may still have a
+  /// snapshot from an earlier round, although another node has pinned that partition since.
   status write_if_selected(const std::string& node, message::BackupRecords::Reader records) {
     const std::string service = records.getService();
     const auto layout = agents_.services().find(service);
@@ -235,8 +245,10 @@ class backup_run {
   }
 
   manifest make_manifest() const {
-    manifest content{options_.backup_id, options_.cluster, options_.now_ms, {},
-                     warnings_,          options_.freezes, schemas_};
+    manifest content{options_.backup_id, options_.cluster, options_.now_ms};
+    content.warnings = warnings_;
+    content.is_frozen = options_.freezes;
+    content.schemas = schemas_;
     for (const auto& [name, layout] : agents_.services())
       content.partitions[name] = layout.partitions;
     return content;
@@ -246,9 +258,10 @@ class backup_run {
   agent_client agents_;
   file_writer file_;
   std::map<partition_name, std::string> source_of_;  ///< The node that has pinned each partition.
-  partition_set copied_;
+  partition_set copied_;  ///< The partitions of which the file has at least one chunk.
   std::vector<std::string> warnings_;
   std::string schemas_;  ///< See manifest::schemas.
+  /// True if this backup has frozen the cluster, or has found it frozen.
   bool relies_on_freeze_ = false;
   partition_set frozen_;  ///< The partitions whose snapshots have the marker of a freeze.
 };

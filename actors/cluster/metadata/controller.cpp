@@ -1,3 +1,17 @@
+// The class has five sections:
+//
+// 1. Input. Commands, move reports, the failure detector and the nodes' room only change members of
+//    the actor, and may schedule a step.
+// 2. One step. step() derives the next view from that input.
+// 3. The metadata group, which is the Raft group that stores the view. A step waits while a read or
+//    a write is pending.
+// 4. Output: the new view, the replies to the commands, and the notices for `status`.
+// 5. The notices that follow from the view alone.
+//
+// A *move* adds a replica to a partition or removes one, and the nodes that take part send
+// *reports* on its progress. The *room* of a node is its free memory and disk space. A node is
+// *absent* while the controller does not hear it.
+
 #include "actors/cluster/metadata/controller.hpp"
 
 #include <understudy/record.hpp>
@@ -78,6 +92,7 @@ class controller final : public node_actor {
   }
 
  private:
+  /// A command on its way through `waiting_`, `applied_` and `finished_`.
   struct command {
     understudy::address from;  ///< Differs for each command, and stays the same in a repeat.
     frame request = {};
@@ -111,7 +126,8 @@ class controller final : public node_actor {
     request_room(change.node, /*is_first=*/true);
   }
 
-  /// The steps wait for a node's first reply, because the planner would pass over the node.
+  /// Asks the node `of` for its room. `is_first` is true if the controller has no report of that
+  /// node. The steps then wait for the reply, because the planner would pass over the node.
   void request_room(node_id of, bool is_first) {
     if (is_first) ++awaited_rooms_;
     ask<message::RoomRequest, message::NodeRoom>(
@@ -168,7 +184,8 @@ class controller final : public node_actor {
     }
   }
 
-  /// Returns the nodes of `view` that the failure detector does not consider alive.
+  /// Returns the nodes of `view` that the failure detector does not consider alive, with the length
+  /// of each absence. Also records when an absence has begun.
   absences absent_nodes(const cluster_view& view) {
     std::erase_if(absent_since_, [&](const auto& each) { return !view.find(each.first); });
     absences absent;
@@ -239,6 +256,7 @@ class controller final : public node_actor {
     if (pending.outcome) state = std::move(changed);
   }
 
+  /// Ends a step whose result is committed, or that has changed nothing.
   void finish_step() {
     // Forget the reports that no longer describe a current assignment.
     std::erase_if(reports_, [this](const auto& each) {
@@ -258,6 +276,7 @@ class controller final : public node_actor {
 
   // -- The metadata group
 
+  /// Sends a request to the metadata group. Only one request is pending at a time.
   template <class Request, class Fill>
   void submit(Fill fill, std::function<void(const outcome&)> on_outcome) {
     on_outcome_ = std::move(on_outcome);
@@ -338,8 +357,11 @@ class controller final : public node_actor {
 
   // -- Output
 
-  /// Warns of each service in which `next` gives up the writes that only the node `absent` has. The
-  /// warning precedes the commit, whose outcome this controller may never learn.
+  /// Warns of each service in which `next` gives up the writes that only the node `absent` has.
+  ///
+  /// A multi-writer replica normally hands over its writes before it leaves the assignment. If its
+  /// node is removed while it is unreachable, that never happens. The warning precedes the commit,
+  /// because this controller may be deposed before it learns the outcome.
   void log_abandoned_hand_overs(node_id absent, const cluster_view& next) const {
     const auto* entry = next.find(absent);
     if (entry && entry->membership != node_membership::leaving) return;
@@ -470,16 +492,16 @@ class controller final : public node_actor {
   std::function<void(const outcome&)> on_outcome_;
   std::optional<cluster_metadata> state_;  ///< The committed state, or nullopt if it is unknown.
   bool step_scheduled_ = false;
-  std::string pause_reason_;
+  std::string pause_reason_;  ///< Why moves wait, as of the last step. Empty if none does.
   cluster_room room_{.nodes = std::map<node_id, node_room>{}};
-  std::size_t awaited_rooms_ = 0;
-  std::string loss_warning_;
+  std::size_t awaited_rooms_ = 0;  ///< The pending first requests; see request_room().
+  std::string loss_warning_;       ///< Not empty if the loss of some node could not be repaired.
   move_watchdog watchdog_;
   live_rate move_rate_;
 
-  std::vector<command> waiting_;
+  std::vector<command> waiting_;  ///< The commands for the next step.
   std::vector<command> applied_;  ///< The commands whose changes are being committed.
-  std::deque<command> finished_;
+  std::deque<command> finished_;  ///< The latest results, from which a repeat is answered.
   /// The newest report by group, partition and node.
   std::map<std::tuple<std::string, std::uint32_t, node_id>, move_report> reports_;
   std::set<node_id> alive_;

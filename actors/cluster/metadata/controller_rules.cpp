@@ -1,3 +1,11 @@
+// The controller calls two functions in each step. apply_command() passes a command to its rule,
+// most of which are in the other `*_rules` files. reconcile() then does the work that needs no
+// command.
+//
+// The *view* lists the cluster's nodes, and has an *assignment* (`row`) for each partition: the
+// versioned list of the nodes that store it. A *move* adds a node to an assignment or removes one,
+// in the steps of placement/move_steps.hpp.
+
 #include "actors/cluster/metadata/controller_rules.hpp"
 
 #include "actors/cluster/metadata/join_rules.hpp"
@@ -14,6 +22,7 @@ namespace understudy::metadata {
 
 namespace {
 
+/// Gives each partition the next step of its move, if `reports` show that the current one is done.
 void advance_moves(cluster_view& view, const std::vector<move_report>& reports) {
   // Group the reports by partition. A report about an older assignment says nothing about the
   // current step of the move.
@@ -55,6 +64,7 @@ std::optional<assignment> apply_move(const planned_move& move, move_protocol pro
   return with_preferred(row, move.add, version);
 }
 
+/// Enters the planner's `move` into the view, unless the partition's assignment does not allow it.
 void start_move(cluster_view& view, const planned_move& move) {
   auto& group = view.placements.at(move.group);
   auto& row = group.partitions.at(move.partition);
@@ -79,6 +89,7 @@ status set_paused(cluster_view& view, bool is_paused, bool cancels = false) {
   return done{};
 }
 
+/// Adds the schemas in `command` to the view's catalog, or fails if they are incompatible with it.
 status store_schemas(cluster_view& view, message::ClusterCommand::AddSchemas::Reader command) {
   const auto bytes = command.getCatalog().asChars();
   const auto sent = decode_catalog_update({bytes.begin(), bytes.size()});
@@ -94,6 +105,7 @@ status store_schemas(cluster_view& view, message::ClusterCommand::AddSchemas::Re
   return done{};
 }
 
+/// These two overloads convert the result of a rule to the reply of its command.
 result<command_reply> reply_to(const status& applied) {
   if (!applied) return applied.error();
   return command_reply{};
@@ -135,9 +147,10 @@ result<command_reply> apply_command(cluster_metadata& state,
     case kind::REVOKE_TOKEN: return reply_to(revoke_token(state.view, command.getRevokeToken()));
     case kind::REVOKE_NODE:
       return reply_to(revoke_node(state.view, command.getRevokeNode(), context));
-    case kind::PAUSE_MOVES: return reply_to(set_paused(state.view, true));
-    case kind::RESUME_MOVES: return reply_to(set_paused(state.view, false));
-    case kind::CANCEL_MOVES: return reply_to(set_paused(state.view, true, /*cancels=*/true));
+    case kind::PAUSE_MOVES: return reply_to(set_paused(state.view, /*is_paused=*/true));
+    case kind::RESUME_MOVES: return reply_to(set_paused(state.view, /*is_paused=*/false));
+    case kind::CANCEL_MOVES:
+      return reply_to(set_paused(state.view, /*is_paused=*/true, /*cancels=*/true));
     case kind::RECOVER:
       return reply_to(apply_recovery(state.view, read_order(command.getRecover()), context));
     case kind::RENEW_CERTIFICATE:

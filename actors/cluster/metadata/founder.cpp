@@ -30,15 +30,15 @@ struct init_command {
 
 /// The contents of a FoundingReply.
 struct founding_vote {
-  std::string refusal;
-  cluster_id id;
-  cluster_id proposed_id;
+  std::string refusal;     ///< Empty if the node agrees.
+  cluster_id id;           ///< The id that the node has already, or none.
+  cluster_id proposed_id;  ///< The proposal that the node has stored, or none.
 };
 
 /// The initiator's state.
 struct founding_attempt {
-  std::uint64_t round = 0;
-  cluster_id id = {};  ///< None in the first phase.
+  std::uint64_t round = 0;  ///< Identifies the attempt in its messages. 0 before the first poll.
+  cluster_id id = {};       ///< None during the poll, and chosen when the prepare phase begins.
   std::map<node_id, founding_vote> votes = {};
 };
 
@@ -85,9 +85,12 @@ class founder final : public node_actor {
  private:
   using from_type = const understudy::sender&;
 
+  /// Returns true until this node has a committed view.
   bool is_waiting() const { return node().view()->is_provisional; }
   bool is_initiator() const { return names_.front() == node().name; }
+  /// Returns true while a command `init` at some node waits for this initiator.
   bool is_requested() const { return now() < requested_until_; }
+  /// Returns true if this node should drive the two phases now.
   bool is_founding() const {
     return is_waiting() && is_initiator() && (auto_init_ || is_requested());
   }
@@ -175,8 +178,11 @@ class founder final : public node_actor {
       finish(each, node().identity->origin().found_groups.empty());
   }
 
-  /// The first view may still be on one disk only, and each group needs all its replicas for its
-  /// first start. Only a controller's reply, or a later view, shows that a node may stop.
+  /// Answers `command` once the cluster has proved to work.
+  ///
+  /// An operator may stop a node as soon as `init` has succeeded. But the first view may still be
+  /// on one disk only, and each group needs all its replicas for its first start. The command
+  /// therefore succeeds only after a later view, or after a reply of the controller.
   void finish(const init_command& command, bool is_new) const {
     const auto text = "the cluster " + node().cluster +
                       (is_new ? " has been created" : " exists already; nothing was changed");
@@ -220,6 +226,7 @@ class founder final : public node_actor {
                                          [&](auto reply) { reply.setObstacle(obstacle); });
   }
 
+  /// Sends the request of the current phase to all nodes, including this one.
   void poll() {
     // The round tells the votes for this attempt from those for an earlier one. It is never 0.
     if (attempt_.round == 0) attempt_.round = node().ports.random->next() | 1;
@@ -317,13 +324,20 @@ class founder final : public node_actor {
         });
   }
 
+  /// Checks that this node may take part in the attempt of `initiator`. The error is the refusal.
   status check_founding_request(message::FoundingRequest::Reader request,
                                 const directory_origin& origin,
                                 const std::string& initiator) const {
     const auto own = node().identity->id();
     const cluster_id wanted{request.getProposedId()};
+
+    // A node must not help to found a second cluster. Besides a committed view, three things show
+    // that it belongs to one already:
+    // - It has received a cluster id since its start, so its first view is on the way to the disk.
+    // - Its directory has been part of a cluster, and has lost only the view. Such a node agrees if
+    //   an operator runs `init`, which is the way out if no other node has a view either.
+    // - Its cluster id differs from the proposed one.
     const bool is_storing_view = own != first_id_ && !is_initiator();
-    // A member that has lost only its view needs the command if no other node has a view.
     const bool was_member = !origin.found_groups.empty() && !request.getIsRequested();
     const bool has_other_id = !own.is_none() && !wanted.is_none() && own != wanted;
     if (!is_waiting() || is_storing_view || was_member || has_other_id)
@@ -375,15 +389,15 @@ class founder final : public node_actor {
   }
 
   const bool auto_init_;
-  const cluster_id first_id_ = node().identity->id();
+  const cluster_id first_id_ = node().identity->id();  ///< The cluster id at this actor's start.
   std::vector<std::string> names_;  ///< The nodes of the file, sorted, if the node is waiting.
   const time_point logs_from_ = now() + (auto_init_ ? auto_init_log_delay : duration{0});
-  std::string logged_;
-  std::deque<init_command> commands_;
-  std::string obstacle_;        ///< The initiator's last reply to `commands_`.
+  std::string logged_;                 ///< The last reason for waiting that the log has.
+  std::deque<init_command> commands_;  ///< In the order of their deadlines.
+  std::string obstacle_;               ///< The initiator's last reply to `commands_`.
   time_point requested_until_;  ///< Until then, a command at some node waits for this initiator.
   founding_attempt attempt_;
-  bool is_storing_ = false;
+  bool is_storing_ = false;  ///< True while a proposal is being written to the disk.
 };
 
 }  // namespace

@@ -1,3 +1,17 @@
+// join_node() checks the node's description, authenticates the node, checks that it fits beside the
+// other nodes, and enters it into the view. The commands for tokens and renewals follow.
+//
+// A node proves its identity in one of two ways:
+//
+// - With a certificate of its own, which the operator has installed. The view lists the keys that
+//   the node has announced (`file_keys`), so that they can be revoked.
+// - With a *join token*, which is a secret that an operator has created. The node sends a signing
+//   request, and the cluster's certificate *authority* issues the certificate. The view then *pins*
+//   the node to that one key (`key_hash`).
+//
+// A *witness* is a node that votes, but stores no records. A node is *absent* while the controller
+// does not hear it.
+
 #include "actors/cluster/metadata/join_rules.hpp"
 
 #include "actors/cluster/metadata/node_rules.hpp"
@@ -190,7 +204,8 @@ result<bool> admit_credentials(cluster_view& view, peer& node,
   // Without a signing request, the node has a certificate of its own.
   if (command.getSigningRequest().size() == 0) {
     for (const auto& key : node.file_keys)
-      if (!view.accepts_key(key, false)) return join_rejection(revoked_key_text(node.name));
+      if (!view.accepts_key(key, /*is_from_cluster=*/false))
+        return join_rejection(revoked_key_text(node.name));
     if (const auto* known = view.find(node.id); known != nullptr && !known->key_hash.empty())
       return join_rejection("node " + node.name +
                             " has joined with a token; choose another name, or " +
@@ -204,11 +219,12 @@ result<bool> admit_credentials(cluster_view& view, peer& node,
                                                 *key_hash, context.time_ms)
                               : key_hash.error();
   if (!found) return found.error();
-  // A token counts keys, so one key must not serve several nodes.
+  // A token limits the number of joins by counting the keys that it has admitted. If several nodes
+  // could share one key, they would get around that limit.
   const bool is_key_taken = std::ranges::any_of(view.nodes, [&](const peer& each) {
     return each.key_hash == *key_hash && each.id != node.id;
   });
-  if (!view.accepts_key(*key_hash, false) || is_key_taken)
+  if (!view.accepts_key(*key_hash, /*is_from_cluster=*/false) || is_key_taken)
     return join_rejection(
         "the key of node " + node.name +
         " is revoked or belongs to another node; join with an empty data directory");
@@ -221,7 +237,8 @@ result<bool> admit_credentials(cluster_view& view, peer& node,
   node.file_keys.clear();
   node.certificate_name.clear();
   node.certified_hosts = token.hosts;
-  // The seed has dialed this address.
+  // The member through which the node joins has reached it at this address, so the certificate may
+  // name that host.
   if (const auto address = parse_endpoint(node.address))
     node.certified_hosts.push_back((*address).host);
   return token.replaces == node.name;
@@ -235,10 +252,14 @@ result<command_reply> join_node(cluster_metadata& state,
   auto node = read_node(command.getNode());
   const auto priority = command.getNode().getPriority();
   if (const auto valid = check_description(node, priority); !valid) return valid.error();
-  // A new node that seemed to run a dropped group would start moves that cannot end.
+
+  // A group is dropped if no active node runs it any more. If the new node seemed to run such a
+  // group, the planner would start moves to it that cannot end.
   node.missing_groups.clear();
   for (const auto& [name, group] : state.view.placements)
     if (state.view.is_dropped(name)) node.missing_groups.push_back(name);
+
+  // Authenticate the node.
   const auto may_replace = admit_credentials(state.view, node, command, context);
   if (!may_replace) return may_replace.error();
   const bool uses_token = !node.key_hash.empty();
@@ -344,7 +365,8 @@ result<std::string> add_token(cluster_metadata& state,
   // A repeated command must restore neither a revoked token nor an earlier authority.
   if (std::ranges::count(tokens, token.secret_hash, &join_token::secret_hash) > 0)
     return root_hash(state.authority);
-  // The sender has checked the creator against its own users, which may be older.
+  // The node that has sent the command has checked the creator's role, but possibly against an
+  // older list of users.
   if (auto users = user_table::parse(state.view.users.text, "the users");
       users && !token.creator.empty()) {
     const auto* creator = users->find({token.creator});
@@ -365,7 +387,9 @@ result<std::string> add_token(cluster_metadata& state,
     return join_rejection(
         "the cluster cannot issue certificates yet; pass the directory from `certs init` with "
         "--authority, which gives the cluster an intermediate authority");
-  // A token that has ended stays while there is room, so that its holder gets the exact reason.
+
+  // Make room for the token. An expired or revoked token is kept for as long as possible, so that
+  // whoever uses it learns the exact reason.
   if (tokens.size() >= join_tokens_max) {
     const auto ended = std::ranges::find_if(
         tokens, [&](const join_token& each) { return !each.is_usable(context.time_ms); });

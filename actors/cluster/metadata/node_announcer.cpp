@@ -1,3 +1,16 @@
+// check() runs after each new view and once per second. It keeps no plan: each of its five steps
+// compares the node with the view, and sends a command if they differ.
+//
+// 1. announce_node(): the node's own entry, such as its addresses.
+// 2. submit_repair(): an *offline repair*, which is a change of the settings or users that an
+//    operator has made in the data directory of the stopped node.
+// 3. apply_file(): the settings in the node's file, if it runs with `--apply-settings`.
+// 4. add_groups(): the *groups* (services, singletons and virtual addresses) that the view lacks.
+// 5. check_certificate(): the renewal of a certificate that the cluster has issued.
+//
+// Changes of the settings and users are written to the audit log. An `action` is the text of such a
+// line.
+
 #include "actors/cluster/metadata/node_announcer.hpp"
 
 #include "actors/cluster/metadata/configured_view.hpp"
@@ -119,6 +132,8 @@ class node_announcer final : public node_actor {
     node().ports.log->write(severity::event, node().name + " " + text);
   }
 
+  /// Logs how the settings and the users in the node's files differ from those of the cluster,
+  /// which are the ones in effect. An operator might otherwise expect an edit to work.
   void report_file_differences() const {
     const auto shared = node().access.settings->current();
     const auto& own = cluster_->file_settings;
@@ -141,6 +156,7 @@ class node_announcer final : public node_actor {
              ", which differs; change users with the command `users`");
   }
 
+  /// Sends `updateNode` if the node's entry in the view, `known`, differs from its configuration.
   void announce_node(const cluster_view& view, const peer& known) {
     // Take over the fields that the cluster maintains, so that only those of the file can differ.
     auto own = configured_peer(local_);
@@ -173,6 +189,7 @@ class node_announcer final : public node_actor {
         });
   }
 
+  /// Takes the next step in passing an offline repair to the cluster.
   void submit_repair(const cluster_view& view) {
     const auto& stored = node().access.settings->repair();
     if (stored.is_empty() || has_finished_repair_) return;
@@ -240,6 +257,7 @@ class node_announcer final : public node_actor {
         });
   }
 
+  /// Deletes the repair, because the view has either adopted or overtaken it.
   void finish_repair(const cluster_view& view) {
     has_finished_repair_ = true;
     const auto& stored = node().access.settings->repair();
@@ -255,6 +273,8 @@ class node_announcer final : public node_actor {
         [](const status&) {});
   }
 
+  /// Takes the next step for the file of `--apply-settings`. next_file_step() chooses between
+  /// sending the file to the controller, restarting the node, and doing nothing.
   void apply_file(node_settings& settings, const cluster_view& view, const peer& known) {
     const auto& file = *settings.file_to_apply;
     if (!file) {
@@ -287,19 +307,22 @@ class node_announcer final : public node_actor {
                          const peer& known) const {
     const auto& stored = view.settings.text;
     const auto current = node().access.settings->current();
-    return {
-        .hash = file_hash_,
-        .last_hash_of_node = known.file_hash,
-        .last_hash_of_cluster = view.file_hash,
-        .equals_stored_settings =
-            compare_settings(stored, with_removed_services(file, stored)).empty(),
-        // A restart would bring neither a view that is not on the disk yet, nor a refused repair.
-        .needs_restart = !current->restart_keys.empty() && current->settings.text == stored,
-        .has_empty_disk = !cluster_->has_stored_settings};
+    return {.hash = file_hash_,
+            .last_hash_of_node = known.file_hash,
+            .last_hash_of_cluster = view.file_hash,
+            .equals_stored_settings =
+                compare_settings(stored, with_removed_services(file, stored)).empty(),
+            // A restart helps only if it would bring other settings. That is not so while the
+            // newest view is not on the disk yet, or while a repair overrides the view's settings.
+            .needs_restart = !current->restart_keys.empty() && current->settings.text == stored,
+            .has_empty_disk = !cluster_->has_stored_settings};
   }
 
-  /// One `settings apply` can ask all nodes to restart. Each therefore waits for a time of its own,
-  /// which begins anew while another node is away.
+  /// Returns true if this node may restart now, and keeps the time for which it has waited.
+  ///
+  /// One `settings apply` can ask all nodes to restart, which would stop the cluster if they did so
+  /// at once. Each node therefore waits for a time that grows with its position in the view. The
+  /// wait begins anew while another node is away.
   bool has_turn_to_restart(const cluster_view& view) {
     const bool is_any_away = std::ranges::any_of(view.nodes, [this](const peer& each) {
       return each.id != node().id && !node().observed->links.is_running(each.id);
@@ -310,8 +333,10 @@ class node_announcer final : public node_actor {
            now() - *restart_wanted_since_ >= position * 2 * node_departure::notice_time;
   }
 
-  /// Reports stored settings that no restart will replace, although the operator can hardly want
-  /// them.
+  /// Returns a notice if the cluster's settings differ from this node's file, and will stay so
+  /// without the operator. That happens in two cases:
+  /// - The file is not new, but the node cannot start with the stored settings.
+  /// - The settings come from a file that no node has any more.
   std::vector<finding> find_unwanted_settings(const file_facts& facts,
                                               const cluster_view& view) const {
     if (facts.equals_stored_settings) return {};
@@ -327,6 +352,8 @@ class node_announcer final : public node_actor {
     return {};
   }
 
+  /// Sends the file to the controller. The step `commit` makes the file the cluster's settings, and
+  /// the step `record` only stores its hash.
   void submit_file(node_settings& settings, const cluster_view& view, file_step step) {
     // The node stays unready until the cluster has accepted the file.
     settings.is_file_pending = true;
@@ -366,7 +393,8 @@ class node_announcer final : public node_actor {
     });
   }
 
-  /// The next view may remove the cause, such as too few nodes for a new value of `replicas`.
+  /// Reports that the file cannot be applied, and keeps the node unready. The file is tried again
+  /// with the next view, which may have removed the cause, such as too few nodes for `replicas`.
   void refuse_file(const std::string& reason) {
     file_refused_in_ = node().view()->version;
     const auto problem =
@@ -397,6 +425,7 @@ class node_announcer final : public node_actor {
     node().notices->replace("file", {std::move(cause)});
   }
 
+  /// Asks the controller to place the services and singletons that this node is the first to run.
   void add_groups(const cluster_view& view) {
     if (node().access.settings && node().access.settings->current()->needs_new_start) return;
     if (groups_checked_in_ == view.version) return;
@@ -435,6 +464,7 @@ class node_announcer final : public node_actor {
     });
   }
 
+  /// Renews the certificate that the cluster has issued to this node, if that is due.
   void check_certificate(const cluster_view& view) {
     const auto current = node().access.certificates->current();
     const auto [not_before, not_after] = current->validity();
@@ -468,6 +498,7 @@ class node_announcer final : public node_actor {
     });
   }
 
+  /// Builds the signing request from the node's key file, off the event loop, and checks again.
   void load_signing_request() {
     if (now() < next_key_read_at_) return;
     next_key_read_at_ = now() + announcement_pause;

@@ -1,3 +1,16 @@
+// The *membership* of a node is one of these:
+//
+//   active     The node may store replicas.
+//   draining   The planner moves its replicas away. The node stays in the cluster.
+//   leaving    Like draining, but remove_departed_nodes() erases the node once nothing needs it.
+//
+// set_membership() starts a drain or a removal, provided that the other nodes can take over. A node
+// that has left must not be able to return, so its TLS keys are revoked. If the node may have keys
+// that it has never announced, its certificates are also revoked by their name.
+//
+// A *group* is a service, a singleton or a set of virtual addresses. It is *dropped* if no active
+// node runs it any more, and then holds up no departure.
+
 #include "actors/cluster/metadata/node_rules.hpp"
 
 #include "actors/cluster/metadata/placement/room_rules.hpp"
@@ -88,9 +101,9 @@ status check_departure(const cluster_view& view, const peer& node, const command
   const auto after = count_failure_domains(remaining);
   for (const auto& [name, group] : view.placements) {
     const auto replicas = group.replication_factor;
-    // The zone of an unreachable node is lost already, and the operator must be able to go on.
     const bool loses_required_zone =
         before.zones >= zones_required(replicas) && after.zones < zones_required(replicas);
+    // An unreachable node may always go: its zone is lost already, and the operator must go on.
     if (loses_required_zone && !view.is_dropped(name) && !context.absent.contains(node.id))
       return failure{
           errc::invalid_config,
@@ -99,6 +112,8 @@ status check_departure(const cluster_view& view, const peer& node, const command
               " zones, and the node is the last one of its zone; join another node in zone \"" +
               node.zone + "\" first"};
   }
+
+  // Finally, the replicas of the node must fit on the other nodes.
   if (const auto fits = check_room_for_departure(view, context.absent, context.room, node.id);
       !fits)
     return failure{errc::invalid_config, fits.error().text + "; " + more_room_advice};
@@ -163,7 +178,8 @@ status set_membership(cluster_view& view, const std::string& name, node_membersh
   if (!is_late_drain) node->membership = next;
   if (next != node_membership::leaving) return done{};
 
-  // A node that runs needs its key to hand over its replicas. A silent node may be in other hands.
+  // A running node needs its key to hand over its replicas, and keeps it until it has left. An
+  // unreachable node may have been stolen, so its keys are revoked at once.
   if (context.absent.contains(node->id)) return revoke_node(view, name, context);
   revoke_unannounced_keys(view, *node, context);
   return done{};
@@ -191,7 +207,8 @@ void revoke_keys_of(cluster_view& view, const peer& node) {
     const bool is_in_use = std::ranges::any_of(view.nodes, [&key](const peer& each) {
       return std::ranges::count(each.file_keys, key) > 0;
     });
-    if (!is_in_use && view.accepts_key(key, false)) view.revoked_keys.push_back(key);
+    if (!is_in_use && view.accepts_key(key, /*is_from_cluster=*/false))
+      view.revoked_keys.push_back(key);
   }
   // The list is bounded, and forgets the oldest keys.
   while (view.revoked_keys.size() > revoked_keys_max)
@@ -236,6 +253,8 @@ status name_directory(cluster_view& view, node_id node, std::uint64_t id) {
 }
 
 void remove_departed_nodes(cluster_view& view, const absences& absent, const cluster_room& room) {
+  // A leaving node that stays unreachable cannot hand over its multi-writer entries. Stop waiting
+  // for it, or it could never leave.
   const auto absence_ms_max =
       std::min<std::uint64_t>(hand_over_absence_ms_max, view.rebuild_after_ms);
   abandon_hand_overs(view, [&](node_id id) {
@@ -245,6 +264,7 @@ void remove_departed_nodes(cluster_view& view, const absences& absent, const clu
     return node->membership == node_membership::leaving && is_long_absent;
   });
 
+  // A leaving node goes once no assignment mentions it, and its clients have had time to move on.
   // The loop runs over a copy, because erase_node() changes the list.
   for (const auto& node : std::vector{view.nodes}) {
     const auto needs_node = [&view, &node](const auto& group) {

@@ -1,3 +1,15 @@
+// recovery_planner::run() takes three steps:
+//
+// 1. resolve_names() turns the operator's `--lost` into the list of *lost* nodes. All other nodes
+//    of the view are *survivors*.
+// 2. check_survivors() makes sure that no lost node runs, and that each survivor has reported.
+// 3. Each partition is added to the plan if it cannot go on without the lost nodes. plan_by_logs()
+//    decides that for a Raft group, and plan_by_assignment() for the other groups.
+//
+// A `row` is the assignment of one partition in the view: the list of the nodes that store it.
+// During a move, `row.previous` has the replicas from before the move. A replica is *incomplete*
+// while it still waits for its group's data. A *witness* votes, but stores no records.
+
 #include "actors/cluster/metadata/recovery_plan.hpp"
 
 #include "actors/replication/replica/condition.hpp"
@@ -42,6 +54,7 @@ std::pair<std::uint64_t, std::uint64_t> log_end_of(replica_status replica) {
   return {replica.getLastEpoch(), replica.getLastIndex()};
 }
 
+/// Returns true if `replica` may vote. One that lags may, but one that has lost its data may not.
 bool counts_for_majority(replica_status replica) {
   const auto vote = replica.getCondition().getVote();
   return vote == vote_state::CURRENT || vote == vote_state::BEHIND;
@@ -75,8 +88,10 @@ bool has_leader_or_majority(const surviving_replicas& replicas, const assignment
                              [&](const auto& each) { return can_lead(each.first, replicas, row); });
 }
 
-/// Returns a running node of `row` whose program lacks `service`, as after a rollback, or null. The
-/// view cannot tell, because it does not change while the metadata group lacks a majority.
+/// Returns a running node of `row` whose program lacks `service`, as after a rollback, or null.
+///
+/// The view also records which services a node lacks. But that may be out of date, because the view
+/// cannot change while the metadata group has no majority. So the nodes' own reports decide.
 const std::string* find_node_without(const std::string& service, const assignment& row,
                                      const node_statuses& statuses) {
   if (service == metadata_group_name) return nullptr;
@@ -99,6 +114,7 @@ failure not_loaded(const std::string& node, const std::string& group) {
       errc::unreachable);
 }
 
+/// The state of one plan_recovery().
 class recovery_planner {
  public:
   recovery_planner(const cluster_view& view, const node_statuses& statuses)
@@ -141,6 +157,7 @@ class recovery_planner {
     return known != nullptr && !is_lost(known->name);
   }
 
+  /// Fills the plan's list of lost nodes from the names that the operator has given.
   status resolve_names(const std::vector<std::string>& lost) {
     // Each name is a node, a host, or a node that has been removed already.
     std::set<std::string> hosts;
@@ -161,6 +178,8 @@ class recovery_planner {
     return done{};
   }
 
+  /// Checks that the plan rests on complete knowledge: no lost node runs, and no survivor is
+  /// silent.
   status check_survivors() const {
     // A node runs if it has responded, or if any survivor hears it.
     std::set<std::string> heard;
@@ -184,6 +203,7 @@ class recovery_planner {
                     fmt::join(silent, ", ")));
   }
 
+  /// Adds a partition to the plan. `outcome` tells the operator what becomes of it.
   void add_group(const std::string& name, std::uint32_t index, bool starts_empty,
                  const std::string& outcome) {
     const auto& rows = view_.placements.at(name).partitions;
@@ -194,8 +214,12 @@ class recovery_planner {
     plan_.description.push_back(subject + " " + outcome);
   }
 
-  /// Returns true if a majority has survived, but cannot begin without a lost node. The first start
-  /// of a group needs all its nodes, and an empty replica needs half of the others.
+  /// Returns true if the group cannot begin to serve without a lost node, although a majority may
+  /// have survived.
+  ///
+  /// The first start of a group needs all its nodes, and an empty replica needs half of the others.
+  /// So the group is stuck if it has lost a node, and fewer than half of its replicas are survivors
+  /// that have begun.
   bool waits_for_lost_node(const assignment& row, const surviving_replicas& replicas) const {
     const auto& sources = row.previous.empty() ? row.replicas : row.previous;
     const auto has_begun = [&](node_id node) {
@@ -225,6 +249,8 @@ class recovery_planner {
     return done{};
   }
 
+  /// Adds a multi-writer partition or a lease group to the plan, if it needs a recovery.
+  ///
   /// During a move, both the old and the new replicas need a surviving majority. If d is replacing
   /// a among a, b and c, and a and b are lost, then c and d are a majority of the new replicas, but
   /// d may have no data yet.
@@ -238,6 +264,8 @@ class recovery_planner {
     if (!lacks_majority(row.replicas) && !lacks_majority(row.previous) &&
         !waits_for_lost_node(row, replicas_[{name, index}]))
       return check_loaded(name, row, replicas_[{name, index}]);
+
+    // The group needs a recovery. Tell the operator what it keeps.
     std::vector<std::string> names;
     for (const auto each : row.involved_nodes())
       if (survives(each)) names.push_back(view_.find(each)->name);
@@ -257,10 +285,13 @@ class recovery_planner {
     return done{};
   }
 
+  /// Adds a Raft group to the plan, unless its survivors can elect a leader by themselves.
   status plan_by_logs(const std::string& name, std::uint32_t index) {
     const auto& row = *view_.find_assignment(name, index);
     const auto& replicas = replicas_[{name, index}];
     if (has_leader_or_majority(replicas, row)) return done{};
+
+    // A survivor whose program lacks the service cannot report its log, which may be the best one.
     if (const auto* node = find_node_without(name, row, statuses_)) {
       plan_.postponed.emplace(name, *node);
       return done{};

@@ -9,6 +9,7 @@ namespace understudy::metadata {
 
 namespace {
 
+/// Returns those of `nodes` that `view` still has. The lost nodes have been erased from it.
 std::vector<node_id> survivors_among(const cluster_view& view, std::vector<node_id> nodes) {
   std::erase_if(nodes, [&view](node_id node) { return view.find(node) == nullptr; });
   return nodes;
@@ -40,13 +41,15 @@ assignment forced_assignment(const assignment& current, std::vector<node_id> rep
   return forced;
 }
 
-/// `empty_replica` is none unless the group starts empty.
+/// Returns the assignment with which a Raft group begins its recovery. It lists the survivors,
+/// which then report their logs. `empty_replica` is none unless the group starts empty.
 assignment frozen_assignment(const cluster_view& view, const lost_group& group,
                              const assignment& current, node_id empty_replica) {
   auto replicas = survivors_among(view, current.involved_nodes());
   if (!empty_replica.is_none() && !current.involves(empty_replica))
     replicas.push_back(empty_replica);
-  // The replicas become voters in this order, and witnesses must never be a majority.
+  // Witnesses store no records, and so must never be a majority. The replicas become voters in the
+  // order of this list. So the witnesses go last, and there are no more of them than of the others.
   const auto witnesses = std::stable_partition(replicas.begin(), replicas.end(), [&](node_id node) {
     return group.name == metadata_group_name || !view.find(node)->is_witness;
   });
@@ -59,7 +62,11 @@ assignment frozen_assignment(const cluster_view& view, const lost_group& group,
   return frozen;
 }
 
-/// Continues with the survivors that have all data, or else with those that may have some.
+/// Returns the assignment with which a multi-writer partition or a lease group continues. Its
+/// replicas are the first of these that exist:
+/// 1. The survivors among the replicas from before any move in progress, which have all data.
+/// 2. The other survivors, such as a joining node, which may have some data.
+/// 3. `empty_replica`.
 assignment surviving_assignment(const cluster_view& view, move_protocol protocol,
                                 const assignment& current, node_id empty_replica) {
   auto others = survivors_among(view, current.involved_nodes());
@@ -124,7 +131,8 @@ status apply_recovery(cluster_view& view, const recovery_order& order,
     erase_node(view, *node);
   }
 
-  // The survivors may have been draining toward the lost nodes.
+  // If the survivors were all being drained in favour of the lost nodes, no node could store
+  // anything now. Make them active again.
   const bool has_active_node = std::ranges::any_of(view.nodes, [](const peer& each) {
     return each.membership == node_membership::active && !each.is_witness;
   });

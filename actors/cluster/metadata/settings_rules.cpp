@@ -11,10 +11,11 @@ namespace understudy::metadata {
 
 namespace {
 
-/// Every version of the view contains both texts.
+/// The settings and the users are copied into every version of the view, so they must stay small.
 constexpr std::size_t shared_text_bytes_max = 1u << 20;
 
-/// Makes `next` the text of `current`. Returns false if that changes nothing.
+/// Makes `next` the text of `current`, provided that `next` names the version of `current`. Returns
+/// false if that changes nothing. An empty text means that the command has no such change.
 result<bool> compare_and_set(versioned_text& current, const versioned_text& next,
                              std::uint64_t view_version) {
   // A repeated command finds its own text, and succeeds before the versions are compared.
@@ -43,8 +44,9 @@ status update_users(cluster_view& view, const versioned_text& next) {
   return done{};
 }
 
-/// Returns true if the settings of `view` have lost the profile of `previous`, so that several
-/// machines would fall back to "local". A file without nodes has no other default.
+/// Returns true if the new settings in `view` omit the timing profile that `previous` has, although
+/// the cluster spans several machines. The profile would then fall back to "local", which is meant
+/// for one machine: the shared settings have no addresses from which to derive a better default.
 bool drops_needed_profile(const cluster_view& view, const std::string& previous) {
   const auto is_remote = [](const peer& node) {
     const auto address = parse_endpoint(node.address);
@@ -64,7 +66,9 @@ status check_access_change(const cluster_view& view, const std::string& previous
   if (!before) return done{};
   const bool was_open = anonymous_role_of(*before) == user_role::operate;
 
-  // A file that newly says `insecure`, as in a rollback to the time before TLS, omits nothing.
+  // A file without the keys `users` and `anonymous` opens the cluster to everybody, which is
+  // probably a mistake. It is deliberate if the file newly says `insecure`, as in a rollback to the
+  // time before TLS.
   const bool becomes_insecure = !before->insecure && config.insecure;
   const bool omits_access_keys = config.anonymous.empty() && config.users.empty();
   if (!was_open && !becomes_insecure && omits_access_keys)
@@ -72,6 +76,7 @@ status check_access_change(const cluster_view& view, const std::string& previous
                    "without the key users or anonymous, everybody could operate the cluster; check "
                    "the file, or set anonymous = \"operate\""};
 
+  // Conversely, an open cluster may close only if some user can still operate it.
   auto users = user_table::parse(view.users.text, "the users");
   const bool has_operator = users && users->has_operator();
   if (was_open && anonymous_role_of(config) != user_role::operate && !has_operator)
@@ -126,8 +131,8 @@ status add_groups(cluster_view& view, capnp::List<message::ClusterView::Placemen
     group.partitions = initial_assignments(view, name, group, count);
 
     // Each partition needs a replica that is not a witness.
-    const auto can_store = [&](node_id node) {
-      return !group.has_total_order() || !view.find(node)->is_witness;
+    const auto can_store = [&view, allows_witnesses = group.has_total_order()](node_id node) {
+      return !allows_witnesses || !view.find(node)->is_witness;
     };
     if (std::ranges::any_of(group.partitions, [&](const assignment& each) {
           return std::ranges::none_of(each.replicas, can_store);

@@ -1,3 +1,19 @@
+// The *view* is the cluster's versioned list of nodes, assignments and settings. The *metadata
+// group* is the Raft group that stores it, and the *controller* is the actor that edits it. A node
+// without a committed view uses a *provisional* one, which it has built from its file.
+//
+// A new view takes this path through the agent:
+//
+// 1. on_view_update() decodes it, and checks that it belongs to this cluster.
+// 2. accept_view() stops the node if the view has excluded it.
+// 3. store() writes the view to the disk, off the event loop.
+// 4. on_stored() compares the program's schemas with it, and hands it to the partition manager.
+//
+// A command of this node goes the other way: submit() and repeat() send it to the agents of the
+// metadata group, whose on_command() passes it to the controller.
+//
+// load_first_view(), at the end of the file, runs before any actor has started.
+
 #include "actors/cluster/metadata/view_agent.hpp"
 
 #include "actors/cluster/metadata/configured_view.hpp"
@@ -37,7 +53,8 @@ constexpr std::size_t agent_commands_max = 256;
 constexpr duration view_wait_max = std::chrono::seconds{2};
 constexpr duration view_poll_interval = std::chrono::milliseconds{10};
 
-/// The file has the format of a view, for the sake of its checksum.
+/// Lists the versions of the program that have run on this node, and that the view's schema catalog
+/// may not list yet. The file has the format of a view, for the sake of its checksum.
 constexpr auto pending_versions_file = "pending-versions";
 
 status remove_pending_versions(disk& storage) {
@@ -92,9 +109,12 @@ class view_agent final : public node_actor {
   }
 
  private:
-  /// Whether the view's schema catalog has the program's stored types.
+  /// Whether the view's schema catalog has the program's stored types. The state is `unchecked`
+  /// until the first view is stored, `missing` while the agent asks the controller to add the
+  /// types, and then `covered` for good.
   enum class schema_state : std::uint8_t { unchecked, missing, covered };
 
+  /// Returns the time between two ticks, and between two repeats of a request.
   duration interval() const { return node().timing.heartbeat_timeout / 4; }
 
   void tick() {
@@ -102,7 +122,9 @@ class view_agent final : public node_actor {
     announce_schemas();
     set_memory_aside(node());
 
-    // A node that gives notice may have clients until a notice period after its removal began.
+    // With `gives_notice`, a node that is being removed first tells its clients to go elsewhere.
+    // The controller keeps it in the cluster until `notice_time` after the removal has begun. Until
+    // that begins, each tick therefore moves the end of that time forward.
     const auto view = node().view();
     const auto* own = view->find(node().id);
     auto& departure = *node().departure;
@@ -151,7 +173,8 @@ class view_agent final : public node_actor {
       return;
     }
 
-    // The link may be older than the id of either node, so the ids are compared again here.
+    // The links refuse the nodes of another cluster. But a link may have been opened before either
+    // node had a cluster id, so the ids are compared again here.
     const cluster_id id{update.getClusterId()};
     const cluster_id own = node().identity->id();
     const bool is_of_other_cluster = !id.is_none() && !own.is_none() && id != own;
@@ -166,15 +189,22 @@ class view_agent final : public node_actor {
     accept_view(std::move(*view));
   }
 
+  /// Decides what a committed view means for this node:
+  /// - An old view is ignored.
+  /// - If the view has excluded this node or its data directory, the node stops for good.
+  /// - Otherwise the view is stored, and takes effect in on_stored().
   void accept_view(cluster_view view) {
     const auto own = node().view();
     if (view.version <= std::max(received_version_, own->version)) return;
-    // The view is not stored, because it could make the node delete replicas.
+
+    // The node has since run on another data directory, so this one is out of date. The view is not
+    // stored, because it could make the node delete the replicas in this directory.
     if (names_newer_directory(view, node().id, node().identity->directory_id()) &&
         !is_replaced_in(view, *own, node().id)) {
       stop_as_former_member(node(), exclusion::directory);
       return;
     }
+
     received_version_ = view.version;
     // A full disk must not delay the removal of a user, so the settings do not wait for the file.
     if (node().access.settings) node().access.settings->follow(view);
@@ -223,7 +253,8 @@ class view_agent final : public node_actor {
   }
 
   void on_store_failed(const cluster_view& view, const failure& error) {
-    // No peer may have this view, for example if this node is the only one.
+    // Try again later. Waiting for a peer to send the view again would not do, because no peer may
+    // have it, for example if this node is the only one.
     after(std::chrono::seconds{1}, [this, failed = std::make_shared<const cluster_view>(view)] {
       if (failed->version == received_version_) store(failed);
     });
@@ -239,6 +270,7 @@ class view_agent final : public node_actor {
         [next](auto request) { request.setNode(next.value); }, [](const auto&) {});
   }
 
+  /// Completes `wait` once all nodes have the awaited version of the view, or at `deadline`.
   void poll_versions(const await_view& wait, time_point deadline) {
     const auto behind = node().views->nodes_behind(wait.version, node().id);
     if (behind.empty() || now() >= deadline) {
@@ -265,7 +297,11 @@ class view_agent final : public node_actor {
     reports_.clear();
   }
 
-  /// While the metadata group is frozen, its first replica takes the controller's next step.
+  /// Passes move reports to the controller, if this node runs one.
+  ///
+  /// During a forced recovery of the metadata group, that group is *frozen* and has no controller.
+  /// Its replicas report their logs, and the agent on its first replica acts as the controller for
+  /// this one step: it chooses the best log, and writes the next view.
   void on_move_reports(const frame& f, const understudy::sender& from) {
     post(controller_, f);
     const auto view = node().view();
@@ -355,6 +391,7 @@ class view_agent final : public node_actor {
 
   // -- Commands
 
+  /// Passes a command to the controller, if this node runs one.
   void on_command(const frame& f, const understudy::sender& from) {
     opened_frame opened{f};
     const auto command = opened.body<message::ControllerRequest>().getCommand();
@@ -419,8 +456,8 @@ class view_agent final : public node_actor {
           if (!reply) {
             // Heartbeats miss this fault if, for example, the network drops only large packets.
             node().observed->failures.record_failure(std::string{metadata_group_name},
-                                                     "the cluster command has timed out", false,
-                                                     now());
+                                                     "the cluster command has timed out",
+                                                     /*lacks_room=*/false, now());
             command->finish(failure{errc::unreachable, describe_missing_controller()});
             return;
           }
@@ -441,8 +478,10 @@ class view_agent final : public node_actor {
 
   /// Sends `request` to `driver` or, if that is none, to the metadata group.
   ///
-  /// `withdrawals` is set if the node had no committed view when it accepted the command. The right
-  /// to send the command then came from the node's file, which the cluster may overrule.
+  /// `withdrawals` is set if the node had no committed view when it accepted the command. The
+  /// user's right to send the command then came from the node's own file. The cluster's users
+  /// replace that file with the first view, so the command fails if any right has been withdrawn
+  /// since.
   void repeat(const frame& request, const std::weak_ptr<pending_command>& command, node_id driver,
               std::optional<std::uint64_t> withdrawals) {
     if (command.expired()) return;
@@ -486,19 +525,20 @@ class view_agent final : public node_actor {
 
   std::shared_ptr<const cluster_config> cluster_;
   std::shared_ptr<const node_status_table> peers_;
+  /// The program's stored types: the pending versions, and lastly the one that runs.
   std::shared_ptr<const std::vector<program_schemas>> versions_;
   schema_state schema_state_ = schema_state::unchecked;
-  std::weak_ptr<pending_command> schema_announcement_;
+  std::weak_ptr<pending_command> schema_announcement_;  ///< Expires when the command has ended.
   std::uint64_t recovered_version_ = 0;   ///< The view from which this node has begun a generation.
   std::vector<move_report> frozen_logs_;  ///< The reports of the frozen metadata group.
   std::uint64_t received_version_ = 0;    ///< The newest view that has arrived, stored or not.
-  time_point next_request_at_{};
-  time_point has_clients_until_{};
+  time_point next_request_at_{};          ///< No ViewRequest is sent before this time.
+  time_point has_clients_until_{};        ///< See tick().
   bool is_storing_ = false;
-  view_ptr next_to_store_;
+  view_ptr next_to_store_;  ///< The newest view that has arrived while `is_storing_` was set.
   std::vector<move_report> reports_;             ///< The reports that are not sent yet.
   std::weak_ptr<pending_command> announcement_;  ///< Expires when the command has ended.
-  caf::actor controller_;
+  caf::actor controller_;  ///< Null unless this node leads the metadata group.
   understudy::epoch controller_epoch_;
 };
 

@@ -1,3 +1,15 @@
+// The manager is a reconciliation loop. For each partition, it compares what runs with what the
+// view demands, and takes one step toward that:
+//
+// 1. adopt() publishes a new view, and calls reconcile() for the partitions that it concerns.
+// 2. reconcile() compares the running actor with wanted_actor(). If they differ, it has the
+//    supervisor restart the child, for which spawn_actor() then starts the wanted actor.
+// 3. update_directory() creates or deletes the replica's directory, off the event loop, once no
+//    replica uses it. on_directory_updated() then calls reconcile() again.
+//
+// A node can lose a partition and get it back later, and must then not reuse its old files. Each
+// replica is therefore identified by `since`: the version of the assignment that has added it.
+
 #include "actors/cluster/partitions/partition_manager.hpp"
 
 #include "actors/cluster/partitions/partition_proxy.hpp"
@@ -29,12 +41,16 @@ constexpr unsigned loss_journal_attempts_max = 30;
 /// After so many further I/O errors, a node that cannot start its replica gives up.
 constexpr unsigned directory_attempts_max = 10;
 constexpr duration hold_poll_interval = std::chrono::seconds{1};
+/// The values of directory_target::since for a node without a replica, and for a replica that has
+/// been there since the partition was created.
+constexpr std::uint64_t not_assigned = 0;
+constexpr std::uint64_t since_creation = 1;
 
 /// Describes the actor that represents a partition on this node.
 struct partition_actor {
   enum class kind : std::uint8_t {
-    replica,
-    proxy,
+    replica,           ///< The node stores the partition.
+    proxy,             ///< Other nodes store it, and this node forwards the requests.
     awaits_view,       ///< No committed view has an assignment for the partition.
     awaits_directory,  ///< The node is involved, but its directory is not up to date yet.
   };
@@ -206,7 +222,7 @@ class partition_manager final : public supervisor {
 
     // A replica may start only in a directory that holds no files of an earlier replica.
     const auto target = target_of(partition);
-    if (target.since == 0) return {kind::proxy};
+    if (target.since == not_assigned) return {kind::proxy};
     if (!partition.stored || !is_up_to_date(*partition.stored, target))
       return {kind::awaits_directory};
     return {kind::replica, partition.stored->since};
@@ -229,8 +245,11 @@ class partition_manager final : public supervisor {
     return wanted == *partition.started;
   }
 
-  /// The backoff starts at about one election timeout. A replica needs a whole
-  /// stall timeout to stall again, so a streak of stalls ends only after several such timeouts.
+  /// Kills a replica that has stopped making progress, and restarts it after a backoff.
+  ///
+  /// The backoff starts at about one election timeout. It grows while the stalls follow each other
+  /// within the window. A restarted replica needs a whole stall timeout to stall again, so the
+  /// window spans several such timeouts.
   void replace_stalled(const replica_stalled& report) {
     const auto found = std::ranges::find(partitions_, report.replica, [](const auto& each) {
       return replica_key(each.definition->name(), each.id);
@@ -248,6 +267,7 @@ class partition_manager final : public supervisor {
          .backoff_max = timeouts.stall_timeout});
   }
 
+  /// Keeps the replica from being replaced by a proxy for as long as `request.holder` lives.
   void hold(const hold_replica& request) {
     // The partitions of one service are adjacent, and in order.
     const auto first = std::ranges::find_if(partitions_, [&](const managed_partition& each) {
@@ -267,7 +287,8 @@ class partition_manager final : public supervisor {
       after(hold_poll_interval, [this, index, holder] { await_release(index, holder); });
   }
 
-  /// Runs for each start of a child, after the partition's previous actor has exited.
+  /// Spawns the actor that the partition should have now. The supervisor calls this for each start
+  /// of a child, after the partition's previous actor has exited.
   caf::actor spawn_actor(std::size_t index) {
     auto& partition = partitions_[index];
     const auto& definition = *partition.definition;
@@ -283,8 +304,9 @@ class partition_manager final : public supervisor {
         report_deletion(node(), definition.name(), partition.id, environment_->on_commit);
     }
 
-    // The multi-writer patterns have proxies of their own.
     if (partition.runs_replica() && partition.stored) partition.stored->has_files = true;
+
+    // The multi-writer patterns have proxies of their own, which spawn_partition() also starts.
     if (partition.runs_replica() || partition.runs_multi_writer())
       return spawn_partition(system(), shared_node(), *environment_, definition, partition.id,
                              wanted.since);
@@ -318,11 +340,13 @@ class partition_manager final : public supervisor {
 
   // -- Directories
 
+  /// Returns the state that the current view demands of the partition's directory.
   directory_target target_of(const managed_partition& partition) const {
     const auto view = node().view();
     const auto* assigned = assignment_in(*view, partition);
-    if (assigned == nullptr) return {.since = 1};
-    return {assigned->involves(node().id) ? assigned->since(node().id) : 0, assigned->version};
+    if (assigned == nullptr) return {.since = since_creation};
+    return {assigned->involves(node().id) ? assigned->since(node().id) : not_assigned,
+            assigned->version};
   }
 
   /// Starts a work item that brings the directory up to date, unless a replica still uses the
@@ -343,14 +367,17 @@ class partition_manager final : public supervisor {
                                partition.failed_attempts >= loss_journal_attempts_max);
     const auto item = [storage = node().ports.disk, target, partition, journal_losses,
                        service = partition.definition->name()]() -> result<directory_state> {
-      // A Raft replica refuses to start if its directory is older than the partition count.
-      if (target.since > 1 && has_total_order(partition.pattern))
+      // A Raft replica refuses to start in a directory that exists without a recorded partition
+      // count. A replica that a move adds gets its directory here, so the count is recorded first.
+      if (target.since > since_creation && has_total_order(partition.pattern))
         if (auto counted = ensure_partition_count(*storage, service, partition.id.count); !counted)
           return counted.error();
       return update_replica_directory(storage, partition.directory, target, journal_losses);
     };
 
-    // Pass through the log lane first, where a killed replica may still be opening its files.
+    // A replica that was killed may still have a work item on the log lane that opens its files.
+    // An empty work item queues behind that one, and only then does the real one go to the bulk
+    // lane.
     run_on_lane(
         lane::log, [] { return understudy::done{}; },
         [this, index, item](understudy::done) {
@@ -382,9 +409,11 @@ class partition_manager final : public supervisor {
       node().ports.log->write(severity::warning, "replica_directory_not_updated",
                               {{"directory", partition.directory}, {"reason", state.error().text}});
       ++partition.failed_attempts;
-      if (has_dead_disk(partition, state.error()))
-        return stop_all(permanent_failure("the disk of " + node().name +
-                                          " keeps failing: " + state.error().text));
+      if (has_dead_disk(partition, state.error())) {
+        stop_all(permanent_failure("the disk of " + node().name +
+                                   " keeps failing: " + state.error().text));
+        return;
+      }
     }
 
     // Start the replica, or retry. The view may also have changed during the work item.

@@ -1,3 +1,12 @@
+// The proxy is in one of three states, of which the last two belong to its leader_tracker:
+//
+//   waiting       The node has no view that assigns the partition. Requests are redirected.
+//   unconfirmed   The proxy knows no leader for certain, or no client has needed one yet.
+//   confirmed     The leader is known, and the tracker learns of each change.
+//
+// A *notice* tells a client who leads. It is *graceful* unless it reports the failure of a leader.
+// A *transfer* is an operator's request to pass the leadership to another node.
+
 #include "actors/cluster/partitions/partition_proxy.hpp"
 
 #include "actors/replication/replica/condition.hpp"
@@ -44,7 +53,8 @@ class partition_proxy final : public node_actor {
          on<message::WatchLeader>([this](auto, from_type from) { on_watch(from); }),
          on<message::LeaderChanged>(std::bind_front(&partition_proxy::on_leader_changed, this)),
          on<message::StatusRequest>([this](auto, from_type from) { send_status(from); })}};
-    // The replicas keep sending to a former replica until their group has removed it.
+    // Any other frame is dropped, as if the actor did not exist. Such frames are normal, because
+    // the replicas keep sending to a former replica until their group has removed it.
     return serve(std::move(table),
                  {[this](const view_changed&) { tracker_.on_view_changed(); },
                   [](const export_snapshot&) {}},  // The completion reports `unreachable`.
@@ -61,7 +71,8 @@ class partition_proxy final : public node_actor {
       return;
     }
 
-    // A client whose subscription has ended with the previous actor must learn of the next leader.
+    // The client may have subscribed to the actor that this proxy has replaced. That subscription
+    // has ended, so subscribe the client here, or it would never learn of the next leader.
     if (!tracker_.is_confirmed() && request.type() == capnp::typeId<message::SubmitBatch>())
       watchers_.add(from, current_notice());
 
@@ -72,7 +83,10 @@ class partition_proxy final : public node_actor {
   }
 
   void on_watch(from_type from) {
-    if (from.node != node().id) return send_not_here(from.node);
+    if (from.node != node().id) {
+      send_not_here(from.node);
+      return;
+    }
 
     // The proxy follows the leader only once a client needs it.
     if (!is_waiting()) tracker_.activate();
@@ -86,12 +100,18 @@ class partition_proxy final : public node_actor {
 
   void on_transfer(const frame& request, from_type from) {
     const bool can_forward = from.node == node().id && !is_waiting() && !held_transfer_;
-    if (!can_forward) return reject_transfer(request, node().name + " is not the leader");
+    if (!can_forward) {
+      reject_transfer(request, node().name + " is not the leader");
+      return;
+    }
 
     // The sender of a transfer does not retry, so the request waits until the leader is certain.
     held_transfer_ = request;
     tracker_.activate();
-    if (tracker_.is_confirmed()) return send_held_transfer();
+    if (tracker_.is_confirmed()) {
+      send_held_transfer();
+      return;
+    }
 
     // Give up after the time of an election. The number keeps this timer off a later request.
     ++transfer_count_;
@@ -160,13 +180,13 @@ class partition_proxy final : public node_actor {
 
   service_config settings_;
   partition_id partition_;
-  std::string waiting_reason_;
-  leader_watchers watchers_{*this};
+  std::string waiting_reason_;       ///< Empty unless the proxy waits for the cluster view.
+  leader_watchers watchers_{*this};  ///< The local clients that follow the leader.
   leader_tracker tracker_{*this, settings_.name, partition_.index, [this](bool graceful) {
                             if (tracker_.is_active()) watchers_.notify(tracker_.notice(graceful));
                           }};
-  std::optional<frame> held_transfer_;
-  std::uint64_t transfer_count_ = 0;
+  std::optional<frame> held_transfer_;  ///< A TransferRequest that waits for a confirmed leader.
+  std::uint64_t transfer_count_ = 0;    ///< Numbers the held requests, for their timers.
 };
 
 }  // namespace

@@ -1,3 +1,10 @@
+// spawn_partition() first builds a `group`, which is everything that a replica needs to know about
+// its partition: the service, the limits and the storage. It then spawns one of these actors:
+//
+//   leader-follower              a Raft replica
+//   the metadata group           a Raft replica with a small log and a context of its own
+//   leader-leader, leaderless    a multi-writer replica, or a proxy if the node has no replica
+
 #include "actors/cluster/partitions/replica_factory.hpp"
 
 #include "actors/replication/leader_follower/recovery/deletion_journal.hpp"
@@ -17,8 +24,10 @@ namespace understudy {
 
 namespace {
 
-/// Returns true if the group `name` is older than the node's directory. The metadata group may
-/// start empty nevertheless, because its controller then commits the view that the node has found.
+/// Returns true if the group `name` existed before the node got its data directory. The other
+/// replicas may then have data, so an empty replica must not act as if the group were new.
+///
+/// The metadata group is exempt. If it starts empty, its controller commits the node's view.
 bool predates_directory(const node_context& node, const std::string& name) {
   return name != metadata_group_name &&
          std::ranges::count(node.identity->origin().found_groups, name) > 0;
@@ -79,7 +88,8 @@ node_ptr metadata_context(const node_context& node) {
   context->metrics = std::make_shared<metrics>();
   context->memory = std::make_shared<memory_limit>();
   context->disk_space = std::make_shared<disk_limit>();
-  // The replica shares the node's scheduler only if that exists already.
+  // The slot is copied, so the replica uses the node's scheduler if that exists already. A
+  // scheduler that the replica creates stays private, like the rest of this context.
   context->scheduler = std::make_shared<scheduler_slot>(*node.scheduler);
   return context;
 }
@@ -94,8 +104,8 @@ caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context&
   made.on_commit = {};
   made.move_budget = nullptr;
 
-  // An idle follower is heard once per heartbeat. The group has no table that would raise the
-  // default.
+  // An idle follower is heard once per heartbeat, so the allowed lag must span several. The
+  // configuration ensures that for a service, but the metadata group has no table there.
   made.acknowledge.in_sync_lag =
       std::max<duration>(made.acknowledge.in_sync_lag, 4 * node.timing.leader_heartbeat);
   return raft::spawn_replica(system, metadata_context(node), std::move(made));
@@ -161,7 +171,8 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
   const auto multi_writer_group = [&] {
     auto made = make_multi_writer_group(*view, environment, definition, settings, partition);
 
-    // In each of these cases, the other replicas may have data that an empty replica lacks.
+    // The other replicas may have data that an empty replica lacks if the group is older than this
+    // directory, if a move has added this replica, or if the group has completed a move before.
     made.existing = predates_directory(*node, definition.name()) || since > 1 ||
                     (assigned && assigned->is_bootstrapped);
 

@@ -1,5 +1,15 @@
-// Implements <understudy/embedded.hpp>. One thread takes the part that the main thread has in
-// `understudy::main`, and a second thread runs the program's callbacks.
+// Implements <understudy/embedded.hpp>. The class `runner` does the work, on these threads:
+//
+// - The program's threads call start(), stop(), init() and serve().
+// - The *node's thread* takes the part that the main thread has in `understudy::main`. It executes
+//   run(), which configures and starts the node, and then waits for a request to stop. The
+//   functions of node_owner, such as on_up(), are called on this thread.
+// - The *event loop* runs the node's actors, and with them the program's handlers.
+// - The *thread of the callbacks* runs the program's callbacks (embedded_transport.hpp).
+//
+// No thread may wait for a thread that waits for it. That is why stop() and release() first check
+// where they are called from. A node is *stuck* if its actors do not end even when they are killed,
+// for example because a handler never returns. Its threads are then left behind.
 #include <understudy/embedded.hpp>
 
 #include "actors/cluster/metadata/founder.hpp"
@@ -100,13 +110,15 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     }
     lock.unlock();
 
-    // Only a stuck node still has its server, whose callbacks must be queued before the last one.
+    // A stuck node has not reached on_actors_exited(), and so still has its HTTP server. Drain that
+    // now, because its callbacks can no longer be queued after end_callbacks().
     {
       const std::lock_guard serving{http_mutex_};
       if (http_) http_->drain();
     }
 
-    // Complete the pending calls, and let the callbacks run out. Their thread cannot join itself.
+    // Complete the pending calls, and wait until their callbacks have run. If stop() was called
+    // from a callback, it cannot wait, because that thread would have to join itself.
     calls->close("the node has stopped");
     calls->end_callbacks();
     if (calls->is_in_callback()) return;
@@ -116,8 +128,9 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     is_log_closed_ = true;  // A stuck node outlives the objects to which on_log refers.
   }
 
-  /// Like stop(), but also works in the places where a program may call exit(). A handler and
-  /// on_log cannot wait for the node, which waits for them. A forked child has none of its threads.
+  /// Like stop(), but also works in the places where a program may call exit():
+  /// - In a handler or in on_log, it only requests the stop, because the node waits for them.
+  /// - In a forked child, it does nothing, because the child has none of the node's threads.
   void release() {
     if (::getpid() != process_) return;
     const bool may_wait = !calls->is_on_event_loop() && !is_in_on_log;
@@ -127,7 +140,8 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
       stop_requested_.notify();
   }
 
-  /// Lets the thread of the callbacks outlive a node that one of them has destroyed.
+  /// If a callback has destroyed the embedded_node, stop() could not join the thread of the
+  /// callbacks. That thread then ends by itself.
   ~runner() override {
     if (callback_thread_.joinable()) callback_thread_.detach();
   }
@@ -224,9 +238,11 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   enum class phase { running, stuck, ended };
 
   /// Makes exit() stop `started` before it destroys what the node's threads use, such as the state
-  /// of OpenSSL and the program's globals. exit() cleans up in the reverse order of registration,
-  /// so each node registers once it is up. A destructor would run too late for a global
-  /// std::optional, and never for a local variable.
+  /// of OpenSSL and the program's globals.
+  ///
+  /// exit() cleans up in the reverse order of registration. The node registers once it is up, which
+  /// is after all that it uses, so it stops first. The destructor of embedded_node is not enough:
+  /// exit() runs it too late for a global std::optional, and never for a local variable.
   static void stop_at_exit(const std::shared_ptr<runner>& started) {
     static std::mutex mutex;
     static auto& nodes = *new std::vector<std::weak_ptr<runner>>;
@@ -243,7 +259,8 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     });
   }
 
-  /// A node starts again if the cluster has other settings than the node has assumed.
+  /// The body of the node's thread. Runs the node again whenever it asks for a restart, which it
+  /// does if the cluster has other settings than the node has assumed.
   void run() {
     program_state::current = &program_;
     try {
@@ -256,6 +273,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     enter(phase::ended);
   }
 
+  /// Configures and runs the node once. Returns its exit code.
   result<int> run_once() {
     const auto settings = make_run_options();
     auto config = configure(settings);
@@ -292,6 +310,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
             }}};
   }
 
+  /// Returns the node's configuration: from its file, or else by joining a cluster.
   result<cluster_config> configure(const run_options& settings) {
     const auto file = resolve_path(options_.config_file) + config_text_.path();
     const bool has_source = !file.empty() || !options_.join.empty();
@@ -313,6 +332,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     return join_cluster(options_.name, joining, language, warn);
   }
 
+  /// Passes a line to the program's on_log. Any thread may call this, also on_log itself.
   void log(severity level, const std::string& line) try {
     const std::lock_guard lock{log_mutex_};
     const auto restore =
@@ -341,15 +361,15 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   std::mutex mutex_;  ///< Guards the next five members.
   std::condition_variable changed_;
   phase phase_ = phase::running;
-  bool was_up_ = false;
-  std::optional<std::string> failure_;
+  bool was_up_ = false;                 ///< True once the node has started for the first time.
+  std::optional<std::string> failure_;  ///< The reason for the first failure.
   std::thread node_thread_;
 
-  std::mutex http_mutex_;
+  std::mutex http_mutex_;                    ///< Guards the next two members.
   std::unique_ptr<local_http_server> http_;  ///< Null while the node's actors do not run.
   node_ptr node_;                            ///< Likewise.
 
-  std::mutex join_mutex_;
+  std::mutex join_mutex_;  ///< Several threads may call stop(), and only one may join.
   std::thread callback_thread_;
 
  public:

@@ -1,3 +1,16 @@
+// A call takes these steps:
+//
+// 1. start_call(), on any thread, gives the call a number, and adds it to `pending_` and
+//    `waiting_`.
+// 2. The host, on the event loop, takes all of `waiting_`, and submits the calls.
+// 3. The host collects the outcomes, and queues them as one callback.
+// 4. complete(), on the thread of the callbacks, takes each call from `pending_`, and completes it.
+//
+// If the host exits or the node fails, detach() queues an outcome for each pending call instead.
+//
+// A watch goes from start_watch() to the host, which subscribes it at the node's *watch hub*. The
+// values return through a program_subscription, one at a time.
+
 #include "actors/node/host/embedded_transport.hpp"
 
 #include "actors/admin/status/readiness.hpp"
@@ -28,6 +41,7 @@ struct check_readiness {
 
 }  // namespace
 
+/// A watch of the program. It outlasts the hosts, each of which subscribes it anew.
 struct embedded_transport::program_watch {
   std::shared_ptr<detail::watch_state> state;
   std::shared_ptr<const watched_value> last_state = {};  ///< Only the callbacks access this member.
@@ -43,12 +57,15 @@ class embedded_transport::program_subscription final : public subscription {
         watch_(std::move(watch)),
         host_lifetime_(std::move(host_lifetime)) {}
 
+  /// Queues `value` for the program's callback. Returns false while the previous value has not been
+  /// delivered, in which case the hub waits for resume_watch.
   bool offer(const std::shared_ptr<const watched_value>& value) override {
     if (is_closed()) return false;
     const bool was_delivering = is_delivering_->exchange(true);
     if (was_delivering) return false;
 
-    // The next host continues from here.
+    // Store the cursor in the watch's request. If the node starts again, the next host then
+    // subscribes from this point.
     if (value->cursor) {
       const auto& read = watch_->state->read;
       read.body->getRoot<capnp::DynamicStruct>(read.type).set("cursor",
@@ -63,6 +80,9 @@ class embedded_transport::program_subscription final : public subscription {
         *is_delivering = false;
         transport->post_to_host(local_message{resume});
       });
+
+      // A watch of an entity's state remembers the last fresh value, and repeats that one when the
+      // hub reports that it is stale.
       if (!value->is_stale && !watch->state->read.body) watch->last_state = value;
       watch->state->deliver((watch->last_state ? watch->last_state : value)->bytes,
                             value->is_stale);
@@ -180,8 +200,9 @@ class embedded_transport::host final : public node_actor {
   std::shared_ptr<embedded_transport> transport_;
   std::vector<reported_service> services_;
   std::optional<actor_transport> calls_{std::in_place, *this, /*keeps_order=*/false};
-  std::size_t running_ = 0;
-  numbered_outcomes outcomes_;
+  std::size_t running_ = 0;     ///< The calls that this host has taken, and that have not ended.
+  numbered_outcomes outcomes_;  ///< The next batch for the thread of the callbacks.
+  /// The subscriptions have weak pointers to this, and so close when the host exits.
   std::shared_ptr<const bool> lifetime_ = std::make_shared<bool>();
 };
 
@@ -210,15 +231,16 @@ std::shared_ptr<detail::call_state> embedded_transport::start_call(detail::call_
                     request.to.key.size() + (request.body ? size_in_bytes(*request.body) : 0),
                     request.options.read_only, request.resume.value_or("")};
 
-  // A rejected call completes through the queue of callbacks, unless that has ended or is full. A
-  // call that resumes earlier work stays accepted.
+  // A call that resumes earlier work is reported as still accepted, because that work goes on.
   const auto reject = [&](message::Reason reason, const std::string& text) {
     auto complete = [state, result = request.resume
                                          ? call_outcome::accepted(*request.resume)
                                          : call_outcome{outcome_kind::rejected, reason, text}] {
       state->complete(result);
     };
-    // A callback that retries must return first, because its thread completes the other calls.
+    // The outcome goes through the queue of callbacks. If a callback retries a rejected call, the
+    // retry then waits for its turn, and does not keep that thread from completing other calls.
+    // Only if the queue has ended or is full does the call complete at once.
     const bool is_queue_full = callbacks_.size() >= embedded_calls_max && !is_in_callback();
     if (are_callbacks_ending_ || is_queue_full) {
       complete();
@@ -366,7 +388,8 @@ void embedded_transport::run_callbacks() {
   callback_thread_ = std::thread::id{};
 }
 
-/// The first outcome of a call counts.
+/// Completes the calls that `outcomes` names. A call may get a second outcome from detach(), which
+/// is ignored, because the call is no longer pending by then.
 void embedded_transport::complete(numbered_outcomes& outcomes) {
   std::vector<std::pair<std::shared_ptr<detail::call_state>, call_outcome*>> ended;
   std::unique_lock lock{mutex_};

@@ -1,3 +1,14 @@
+// join_cluster(), at the end of the file, starts a node that has joined before from its stored
+// view. For a new node, it runs a join_procedure, which blocks the calling thread:
+//
+// 1. prepare() loads the credentials: a join token, or a certificate of the node's own.
+// 2. run() tries the *seeds*, which are the addresses of members that the operator has given.
+// 3. join_through() previews the cluster's settings, checks that the node could start with them,
+//    has the cluster add the node, and stores the result in the data directory.
+//
+// A crash at any point is harmless. The next process finds the key in `join_key_file`, and the
+// controller recognizes the repeated join by the attempt's id.
+
 #include "actors/node/host/join_procedure.hpp"
 
 #include "actors/cluster/metadata/configured_view.hpp"
@@ -28,8 +39,9 @@ namespace understudy {
 
 namespace {
 
-/// Holds the private key of an unfinished join, which identifies the attempt. An unclaimed data
-/// directory may contain the directory of the cluster id.
+/// Holds the private key of an unfinished join, which identifies the attempt. The file is in the
+/// directory of the cluster id, because anything else would keep the node from claiming the data
+/// directory as an empty one.
 const auto& join_key_file = *new std::string{std::string{cluster_id_directory} + "/JOINING"};
 
 bool is_existing_file(const std::string& path) {
@@ -64,8 +76,13 @@ class join_procedure {
     request_.node = {node_id_of(own_.name), own_.name};
     request_.cluster = own_.cluster;
     request_.replaces = options.replaces;
-    // The id derives from the stored key, so a process that repeats the join sends the same id.
-    request_.attempt_id = std::stoull(hash_secret(key_).substr(7, 16), nullptr, 16);
+
+    // The attempt's id derives from the stored key, so a process that repeats the join sends the
+    // same id. It consists of the first 64 bits of the key's hash, after the prefix "sha256:".
+    constexpr std::size_t hash_prefix_length = 7;
+    constexpr std::size_t id_digits = 16;
+    request_.attempt_id =
+        std::stoull(hash_secret(key_).substr(hash_prefix_length, id_digits), nullptr, 16);
 
     // The node authenticates with its token, or else with a certificate of its own.
     if (*token) return use_token(**token, token_directory);
@@ -109,7 +126,8 @@ class join_procedure {
  private:
   /// Reads the key of an unfinished join, or else generates a key and stores it.
   status load_key() {
-    auto key = read_whole_file(storage_, join_key_file, 4096);
+    constexpr std::size_t key_bytes_max = 4096;
+    auto key = read_whole_file(storage_, join_key_file, key_bytes_max);
     if (!key && key.error().code == errc::not_found) {
       key = generate_private_key();
       auto stored = key ? make_log_directory(storage_, cluster_id_directory) : key.error();
@@ -121,6 +139,7 @@ class join_procedure {
     return done{};
   }
 
+  /// Prepares the request for a join with `token`, in which the cluster signs the node's key.
   status use_token(const token_parts& token, const std::string& token_directory) {
     if (!own_.cluster.empty() && own_.cluster != token.cluster)
       return failure{errc::invalid_config, "the join token belongs to cluster " + token.cluster +
@@ -171,6 +190,7 @@ class join_procedure {
                      : " has not replied within --join-timeout")};
   }
 
+  /// Makes one attempt to join through `seed`. The error `unreachable` allows another attempt.
   result<cluster_config> join_through(const endpoint& seed) {
     // The preview changes nothing, and provides the settings with which this node would start.
     const auto preview = preview_join(seed, request_, cancel_at_);

@@ -56,7 +56,9 @@ result<bool> name_waiter::wait(bool uses_links, const std::vector<endpoint>& pee
   if (uses_links)
     names.push_back({node_.listen.port != 0 ? "listen" : "address", listen_endpoint(node_)});
   for (const auto& [key, address] : node_.frontends) names.push_back({key, address});
-  for (const auto& each : peers) names.push_back({"the peer's address", each, false});
+  for (const auto& each : peers) names.push_back({"the peer's address", each, /*is_local=*/false});
+
+  // A node that needs no lookup creates neither a log sink nor a server for the probes.
   for (const auto& name : names) {
     const bool needs_lookup =
         name.address.port != 0 && has_host_name(name.address) && !name.address.is_loopback();
@@ -69,6 +71,7 @@ result<bool> name_waiter::wait(bool uses_links, const std::vector<endpoint>& pee
   return true;
 }
 
+/// Looks up `name` once, and fails unless the result is usable.
 status name_waiter::check(const awaited_name& name) const {
   // A name server may be silent for long, so a request to stop interrupts the lookup.
   const auto resolved = run_with_io_loop([&](io_loop& io) {
@@ -89,6 +92,7 @@ status name_waiter::check(const awaited_name& name) const {
                                            ", which is not an address of this machine"};
 }
 
+/// Repeats check() until it succeeds or the deadline passes. Returns false if the node must stop.
 result<bool> name_waiter::wait_for(const awaited_name& name) {
   constexpr std::chrono::milliseconds retry_interval{500};
   for (;;) {
@@ -112,6 +116,7 @@ result<bool> name_waiter::wait_for(const awaited_name& name) {
   }
 }
 
+/// Serves the admin port while the node waits, so that a liveness probe does not kill the node.
 status name_waiter::serve_probes() {
   // The node has no context yet, so the server gets one with only the parts that it uses.
   const auto context = std::make_shared<node_context>();
@@ -138,7 +143,8 @@ status name_waiter::serve_probes() {
 http_response name_waiter::respond(const http_request& request) const {
   if (request.path == "/healthz") return http_status(200, "starting");
   std::lock_guard lock{mutex_};
-  // The reason contains addresses, and the node cannot check logins yet.
+  // The reason contains addresses. If the cluster has users, those are not for everybody to see,
+  // and the node cannot check logins yet.
   const bool has_users = !config_.users.empty();
   const std::string reason = has_users ? "the node is starting; see the node's log" : reason_;
   if (request.method == "GET") return http_error(503, reason);

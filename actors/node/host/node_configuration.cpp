@@ -1,3 +1,14 @@
+// configure_from_file(), at the end of the file, chooses the source of the shared settings. It
+// takes the first of these that exists:
+//
+// 1. The newest *view* in the data directories of the local nodes. The view is the cluster's
+//    committed state, and includes the settings. An offline repair in the directory overrides them.
+// 2. The view of another node of the file.
+// 3. The file itself, which then seeds a new cluster.
+//
+// The other functions build the program's *language*: the config_schema that says which services
+// and keys a file may have, and which checks the settings must pass.
+
 #include "actors/node/host/node_configuration.hpp"
 
 #include "actors/cluster/metadata/settings_rules.hpp"
@@ -46,13 +57,15 @@ std::optional<cluster_view> stored_view_of(const own_settings& own, const std::s
   const auto stored = load_view(**existing);
   if (!stored) return std::nullopt;
 
-  // A newer view is stored, which needs the directory's lock. Without it, the stored view must do.
+  // Ask the peers for a newer view. Storing that view needs the directory's lock. If another
+  // process has the lock, the stored view must do.
   if (asks_peers && check_membership(**existing))
     if (const auto locked = live_disk::open_directory(data))
       return current_view(**locked, *stored, own);
   return load_repair(**existing).applied_to(*stored);
 }
 
+/// Asks the other nodes of the file `listed` for their view, for a node that has stored none.
 std::optional<cluster_view> view_from_peers(const own_settings& own, const cluster_config& listed) {
   auto request = member_request(own);
   if (!request) return std::nullopt;
@@ -86,7 +99,8 @@ bool listens_at(const node_config& node, const ip_prefix& address) {
                              [&](const auto& each) { return accepts(each.second); });
 }
 
-/// Runs those checks of a start whose result any node can know, for the first node of `config`.
+/// Checks that the first node of `config` could start. Omits the checks that depend on that node's
+/// machine, so that any node can run this on behalf of another.
 status check_start(const app& application, const cluster_config& config, bool checks_ports) try {
   validate_entities(application, config);
   if (auto supported = validate_components(config); !supported) return supported;
@@ -95,6 +109,7 @@ status check_start(const app& application, const cluster_config& config, bool ch
   return failure{errc::invalid_config, e.what()};
 }
 
+/// Checks that this machine has the network interface for the virtual addresses.
 status check_own_interface(const cluster_config& config) {
   const auto& own = config.nodes.front();
   for (const auto& each : config.services)
@@ -197,7 +212,8 @@ config_schema node_language_of(const app& application, const run_options& option
     return checked ? status{done{}} : checked.error();
   };
   language.falls_back_to_file = options.file_to_apply && *options.file_to_apply;
-  // The start repeats these checks, but too late for a return to the file.
+  // With `--apply-settings`, a node that cannot start with the stored settings falls back to its
+  // file. The start itself would run these checks only after that choice, so they also run here.
   if (language.falls_back_to_file)
     language.check_start = [&application,
                             owns_ports = !options.embedding](const cluster_config& config) {
@@ -209,7 +225,8 @@ config_schema node_language_of(const app& application, const run_options& option
 
 cluster_view current_view(live_disk& storage, const cluster_view& stored, const own_settings& own) {
   const auto request = member_request(own);
-  // A node at a new address may be a copy, and has yet to find out which addresses to distrust.
+  // A node at a new address may be a copy of a production node, for example in a test. It must not
+  // contact the nodes of its stored view before it knows which of their addresses to distrust.
   const auto* entry = stored.find(node_id_of(own.name));
   const auto address = parse_endpoint(own.keys.at("address"));
   const bool has_moved = entry != nullptr && address && entry->address != to_string(*address);
@@ -220,7 +237,9 @@ cluster_view current_view(live_disk& storage, const cluster_view& stored, const 
 result<cluster_config> configure_from_file(const std::string& file, const config_schema& schema,
                                            const local_nodes& local, bool asks_peers,
                                            const warning_sink& warn) {
-  auto without_side_effects = schema;  // The program must see only the tables that are in effect.
+  // Read the file without calling the program's read_tables. The cluster's settings may override
+  // the file, and the program must see only the tables that are in effect.
+  auto without_side_effects = schema;
   without_side_effects.read_tables = nullptr;
   auto listed = load_config(file, without_side_effects, local, file_purpose::running);
 

@@ -1,3 +1,13 @@
+// The file begins with the functions that keep the counts up to date. Then come the three measures
+// by which a node is judged: violations_of(), may_add() and compare_load(). The searches follow,
+// each of which returns at most one change, and applies none.
+//
+// - The *load* of a node is its number of replicas in proportion to its weight.
+// - The *rank* of a replica is its position in the partition's list. The *leader* is the first
+//   replica among those with the highest priority.
+// - A partition is *frozen* if no search may change it, for example because it is moving.
+// - The tables by node have one further entry, which stands for all nodes that the view lacks.
+
 #include "actors/cluster/metadata/placement/group_layout.hpp"
 
 #include <algorithm>
@@ -6,6 +16,15 @@
 #include <tuple>
 
 namespace understudy::metadata {
+
+namespace {
+
+// The offsets for compare_load(): what a further replica would add to the imbalance, and what the
+// removal of a replica would take from it.
+constexpr int gain_of_replica = 1;
+constexpr int loss_of_replica = -1;
+
+}  // namespace
 
 unsigned priority_needed_by(const cluster_view::placement& group, const node_table& nodes) {
   if (!group.is_lease() || !group.follows.empty()) return 0;
@@ -49,7 +68,9 @@ const std::vector<node_index>& group_layout::replicas(std::uint32_t partition) c
 /// Adds the replicas and the leader of `partition` to the counts (`sign` is 1), or takes them out
 /// (`sign` is -1).
 void group_layout::count(std::uint32_t partition, std::int64_t sign) {
-  // A group on all nodes leaves no choice, and would only distort the totals per weight.
+  // The nodes' totals over all groups break ties in the balancing. A group with a replica on every
+  // node leaves the planner no choice, so it stays out of these totals. It would make the nodes
+  // with a low weight look overloaded.
   const bool is_balanced =
       has_user_data_ && (group_.replication_factor != 0 || nodes_.active_hosts() < nodes_.size());
   for (const auto node : replicas_[partition]) {
@@ -126,8 +147,8 @@ std::strong_ordering group_layout::compare_load(node_index left, int left_offset
                                                 int right_offset) const {
   const auto& a = nodes_[left];
   const auto& b = nodes_[right];
-  // From n to n + 1 replicas, n^2 / weight rises by (2n + 1) / weight. Cross-multiplying by the
-  // weights keeps the comparison in integers.
+  // From n to n + 1 replicas, n^2 / weight rises by (2n + 1) / weight. From n to n - 1, it falls by
+  // (2n - 1) / weight. Cross-multiplying by the weights keeps the comparison in integers.
   const auto compare = [&](std::int64_t on_left, std::int64_t on_right) {
     return (2 * on_left + left_offset) * b.weight <=> (2 * on_right + right_offset) * a.weight;
   };
@@ -152,7 +173,8 @@ node_index group_layout::best_addition(std::uint32_t partition, node_index remov
     if (found.on_same_host > 0) continue;
     // Fewer violations win, and then the lower load.
     const bool is_better = best == no_node || found < best_violations ||
-                           (found == best_violations && std::is_lt(compare_load(node, 1, best, 1)));
+                           (found == best_violations &&
+                            std::is_lt(compare_load(node, gain_of_replica, best, gain_of_replica)));
     if (!is_better || !may_add(partition, node, demand)) continue;
     best = node;
     best_violations = found;
@@ -175,7 +197,8 @@ std::vector<node_index> group_layout::removal_order(std::uint32_t partition) con
   // Replicas that violate a rule or are absent come first, and then those on the fullest nodes.
   std::ranges::stable_sort(order, [&](node_index left, node_index right) {
     if (rank(left) != rank(right)) return rank(left) > rank(right);
-    return has_user_data_ && std::is_gt(compare_load(left, -1, right, -1));
+    return has_user_data_ &&
+           std::is_gt(compare_load(left, loss_of_replica, right, loss_of_replica));
   });
   return order;
 }
@@ -199,7 +222,8 @@ std::optional<replica_change> group_layout::find_rule_repair(std::uint32_t parti
   if (is_spread && !lacks_preferred_node && std::ranges::none_of(replicas, shares_host))
     return std::nullopt;
 
-  // Try the replicas in the order of removal. The one that this order spares comes last.
+  // Look for a replica whose replacement has fewer violations, in the order of removal. That order
+  // omits the only node with the needed priority, which is the leader, so that node is tried last.
   auto order = removal_order(partition);
   if (order.size() < replicas.size()) order.push_back(leader_of(partition));
   for (const auto remove : order) {
@@ -246,7 +270,7 @@ std::optional<replica_change> group_layout::find_change_from(
   std::vector<bool> is_open;
   for (const auto target : targets) {
     // The targets are sorted by load. If this one would not lower the imbalance, none will.
-    if (std::is_lteq(compare_load(source, -1, target, 1))) break;
+    if (std::is_lteq(compare_load(source, loss_of_replica, target, gain_of_replica))) break;
     // The open zones are costly to compute, and are needed only for a target in another zone.
     if (nodes_[target].zone != nodes_[source].zone) {
       if (is_open.empty()) is_open = zones_open_to(source);
@@ -274,10 +298,10 @@ std::optional<replica_change> group_layout::find_balancing_change() const {
     if (nodes_[node].is_available()) sources.push_back(node);
   auto targets = sources;
   std::ranges::stable_sort(sources, [this](node_index left, node_index right) {
-    return std::is_gt(compare_load(left, -1, right, -1));
+    return std::is_gt(compare_load(left, loss_of_replica, right, loss_of_replica));
   });
   std::ranges::stable_sort(targets, [this](node_index left, node_index right) {
-    return std::is_lt(compare_load(left, 1, right, 1));
+    return std::is_lt(compare_load(left, gain_of_replica, right, gain_of_replica));
   });
   // A node that has all partitions can take no more.
   std::erase_if(
@@ -288,8 +312,9 @@ std::optional<replica_change> group_layout::find_balancing_change() const {
 }
 
 std::optional<replica_change> group_layout::find_better_leader(std::uint32_t partition) const {
-  // The first replica of a leaderless partition executes the requests of the nodes without a
-  // replica.
+  // The order of the replicas matters if the first one leads. It also matters in a multi-writer
+  // partition that is not on all nodes, whose first replica executes the requests of the nodes
+  // without a replica.
   const bool ranks_matter = has_leaders_ || (has_user_data_ && group_.replication_factor != 0);
   if (!ranks_matter || replicas_.size() == 1 || is_frozen_[partition]) return std::nullopt;
   const auto leader = leader_of(partition);

@@ -24,12 +24,15 @@ assignment switched(assignment row) {
   return row;
 }
 
+/// Returns `row` with its move ended. The retiring nodes stay, unless the caller drops them.
 assignment without_move(assignment row) {
   row.step = move_step::none;
   row.joining.clear();
   row.leaving = {};
   row.previous.clear();
-  row.joining_disk = row.joining_memory = row.surviving_disk = 0;
+  row.joining_disk = 0;
+  row.joining_memory = 0;
+  row.surviving_disk = 0;
   row.is_reversal = false;
   return row;
 }
@@ -44,8 +47,10 @@ const move_report* completion_by(std::span<const move_report> reports, node_id n
 
 // -- Raft
 
-/// Keeps the log with the highest last epoch, and then index. By Raft's election restriction, that
-/// log has every entry that any survivor has committed. A replica without a usable log, such as a
+/// Ends the step `frozen` of a forced recovery, by choosing the log from which the group restarts.
+///
+/// That is the log with the highest last epoch, and then index. By Raft's election restriction, it
+/// has every entry that any survivor has committed. A replica without a usable log, such as a
 /// witness, reports no disk id, and starts empty.
 std::optional<assignment> keep_best_log(assignment row, std::span<const move_report> reports,
                                         std::uint64_t version) {
@@ -81,7 +86,8 @@ std::optional<assignment> advance_raft(assignment row, std::span<const move_repo
   return without_move(std::move(row));
 }
 
-/// The leader may have finished the move already, so the cancellation is a move back.
+/// Turns the move around. The leader may have committed the new members already, without having
+/// reported it, so the move cannot simply be dropped.
 assignment cancel_raft(assignment row) {
   std::swap(row.replicas, row.previous);
   std::swap(row.joining, row.retiring);
@@ -113,12 +119,15 @@ std::optional<assignment> advance_multi_writer(assignment row,
   return switched(std::move(row));
 }
 
-/// Before the switch, the joining node is simply dropped. The switch itself cannot be undone. If d
-/// has replaced a among a, b and c, then b and d may have acknowledged a write, and a read from a
-/// and c would miss that write. So d stays a replica, is treated as if it had lost its disk, and
-/// can be replaced by a further move. This is safe because b or c has each write that a majority
-/// acknowledged before the switch. If a was the only replica, no such node exists, and the move
-/// must go on. A move that only removes a replica begins with its switch, and must go on too.
+/// Ends a multi-writer move early, or returns nullopt if the move must go on.
+///
+/// - Before the switch, the joining node is simply dropped.
+/// - The switch itself cannot be undone. If d has replaced a among a, b and c, then b and d may
+///   have acknowledged a write, and a read from a and c would miss that write. So d stays a
+///   replica, is treated as if it had lost its disk, and can be replaced by a further move. This is
+///   safe because b or c has each write that a majority acknowledged before the switch.
+/// - If a was the only replica, there is no such b or c, and the move must go on.
+/// - A move that only removes a replica begins with its switch, and must go on too.
 std::optional<assignment> cancel_multi_writer(assignment row) {
   const bool is_removal = row.joining.empty();
   if (row.step == move_step::switching && (is_removal || row.replicas.size() == 1))

@@ -1,3 +1,18 @@
+// plan_moves() runs one planning_round. Its run() has one line for each step in the list of
+// planner.hpp. Each step looks for changes in the working copy of a group (group_layout.hpp), and
+// passes them to propose(), which checks that a change is safe, and starts or defers it.
+//
+// Besides *absent* and *lost* (planner.hpp), these words describe a node:
+//
+//   present     The controller hears the node.
+//   active      No operator is draining or removing the node.
+//   available   The node is present and active, and so may receive replicas.
+//
+// In a move, the *joining* node receives a replica, and the *leaving* node gives one up. A *move
+// back* is a Raft move that undoes a cancelled one. A group *has user data* unless it is the
+// metadata group or a lease group. A partition is *frozen* if the rest of the round must leave it
+// alone.
+
 #include "actors/cluster/metadata/placement/planner.hpp"
 
 #include "actors/cluster/metadata/placement/group_layout.hpp"
@@ -16,6 +31,7 @@ constexpr std::uint64_t joining_absence_ms_max = 30'000;
 /// How long a Raft move between two absent nodes keeps its direction.
 constexpr std::uint64_t reversal_period_ms = 5'000;
 
+/// One group of the view, with the round's working copy of its assignments.
 struct planned_group {
   planned_group(node_table& nodes, const std::string& group_name,
                 const cluster_view::placement& group)
@@ -30,8 +46,8 @@ struct planned_group {
 /// The moves in which one node takes part.
 struct node_traffic {
   std::size_t moves = 0;  ///< The moves of user data that are in progress or start now.
-  bool has_deferred_addition = false;
-  bool has_deferred_removal = false;
+  bool has_deferred_addition = false;  ///< True if a deferred change would add a replica here.
+  bool has_deferred_removal = false;   ///< True if a deferred change would remove one from here.
 };
 
 /// Computes one plan.
@@ -77,6 +93,7 @@ class planning_round {
   }
 
  private:
+  /// Runs `step` for all partitions. A saturated round skips the groups with user data.
   void for_each_partition(void (planning_round::*step)(planned_group&, std::uint32_t)) {
     for (auto& group : groups_)
       for (std::uint32_t i = 0; i < group.placement.partitions.size(); ++i)
@@ -135,6 +152,7 @@ class planning_round {
     return !is_paused_ || node.membership == node_membership::leaving;
   }
 
+  /// Records why a partition cannot move. The operator sees only the first such reason.
   void explain(const planned_group& group, std::uint32_t partition, const std::string& problem) {
     if (plan_.pause_reason.empty())
       plan_.pause_reason =
@@ -143,6 +161,7 @@ class planning_round {
 
   // -- Starting changes
 
+  /// Converts the layout's index of a node of the assignment `current` to the node's id.
   node_id id_of(const assignment& current, node_index node) const {
     if (node == no_node) return {};
     if (node < nodes_.size()) return nodes_[node].id;
@@ -194,7 +213,9 @@ class planning_round {
     return begin_move(protocol, current, add, remove, view_.version).has_value();
   }
 
-  /// Returns true if `change` must wait for other moves of its nodes.
+  /// Returns true if `change` must wait for other moves of its nodes. That is so if a node is at
+  /// its limit, or if it has a deferred change in the opposite direction. `change` was chosen as if
+  /// that change were done, so it must not overtake it.
   bool must_defer(const replica_change& change) const {
     const auto& target = traffic_[change.add];
     if (target.moves >= moves_per_node_max || target.has_deferred_removal) return true;
@@ -235,14 +256,17 @@ class planning_round {
 
   // -- Cancellation
 
-  /// Returns true if the move in `current` should no longer wait for its joining node `node`.
+  /// Returns true if the move in `current` should no longer wait for its absent joining node
+  /// `node`. A move waits until that node is lost. One that replaces an unavailable replica is
+  /// urgent, and waits only for `joining_absence_ms_max`.
   bool has_given_up_on(const assignment& current, const node_facts& node) const {
     if (node.is_present || !may_vacate(node)) return false;
     const bool is_urgent = !current.leaving.is_none() && !facts_of(current.leaving).is_available();
     return node.is_lost || (is_urgent && node.absent_ms >= joining_absence_ms_max);
   }
 
-  /// Returns true if the present node `node` should not receive the partition after all.
+  /// Returns true if the present node `node` should not receive the partition after all: it is
+  /// being drained or removed, or the move is stuck and the node has run out of room.
   bool is_unfit(const planned_group& group, node_id node, bool is_stuck) {
     const auto index = nodes_.index_of(node);
     return group.layout.has_user_data() && nodes_[index].is_present &&
@@ -250,9 +274,11 @@ class planning_round {
   }
 
   /// Returns the lost replica that the Raft move `current` must remove instead of its leaving
-  /// replica, or none. Suppose that c leaves a, b and c, and a is lost. The leader refuses to
-  /// remove c, because b alone is no quorum, and no repair can start until the move has ended.
-  /// The leaving node of a move back cannot stay, because it may have no records yet.
+  /// replica, or none.
+  ///
+  /// Suppose that c leaves a, b and c, and a is lost. The leader refuses to remove c, because b
+  /// alone is no quorum of a and b. No repair can start until the move has ended, so the move must
+  /// remove a instead. This does not apply to a move back, whose leaving node may have no records.
   node_id find_blocking_replica(const planned_group& group, const assignment& current) const {
     if (!group.placement.has_total_order() || current.leaving.is_none() || current.is_reversal ||
         has_quorum(move_protocol::consensus, current.replicas))
@@ -272,6 +298,11 @@ class planning_round {
     return {};
   }
 
+  /// Ends or redirects the move of a partition, if it cannot finish as it is. In this order:
+  /// - `retarget`: a lost replica blocks the move, which now removes that replica instead.
+  /// - `drop`: the joining node is given up, and a move back is impossible. The move ends without
+  ///   that node.
+  /// - `cancel`: the joining node is given up, and the move is undone.
   void cancel_if_stuck(planned_group& group, std::uint32_t partition) {
     const auto& current = group.placement.partitions[partition];
     if (const auto lost = find_blocking_replica(group, current); !lost.is_none()) {
@@ -293,7 +324,8 @@ class planning_round {
     const auto joining = std::ranges::find_if(current.joining, is_given_up);
     if (joining == current.joining.end()) return;
 
-    // A move back would remove the other survivors of a recovery, or would add a removed node.
+    // Two Raft moves cannot be turned around. The last move of a forced recovery would then remove
+    // the other survivors. And a move whose leaving node has left the cluster would add that node.
     const bool has_left = !current.leaving.is_none() && view_.find(current.leaving) == nullptr;
     if (group.placement.has_total_order() && (is_recovery || has_left)) {
       plan_.moves.push_back({planned_move::action::drop, group.name, partition, {}, *joining});
@@ -308,8 +340,13 @@ class planning_round {
     // log, so it tries each direction in turn, for `reversal_period_ms`. The same holds if a is
     // absent, and d is draining or has no room.
     for (const auto other : next->joining) {
-      if (facts_of(other).is_present && !(current.is_reversal && is_unfit(group, other, true)))
-        continue;
+      const bool can_move_back =
+          facts_of(other).is_present &&
+          !(current.is_reversal && is_unfit(group, other, /*is_stuck=*/true));
+      if (can_move_back) continue;
+
+      // The order of the two ids assigns the even periods to one direction, and the odd periods to
+      // the other.
       const auto absent_ms = std::max(facts_of(*joining).absent_ms, facts_of(other).absent_ms);
       const bool is_even_period = absent_ms / reversal_period_ms % 2 == 0;
       const bool has_current_direction_its_turn = is_even_period == (*joining < other);
@@ -330,7 +367,8 @@ class planning_round {
     return group.layout.has_user_data() && group.placement.replication_factor == 0;
   }
 
-  /// Returns the size to which a partition grows. Lost nodes do not enlarge a built-in group.
+  /// Returns the size to which a partition grows. The metadata group and the lease groups derive
+  /// their size from the number of hosts, and must not grow on account of lost ones.
   std::size_t size_min(const planned_group& group) const {
     return group_size(group.name, group.placement,
                       is_on_all_hosts(group) ? nodes_.active_hosts() : nodes_.usable_hosts());
@@ -380,6 +418,7 @@ class planning_round {
     return true;
   }
 
+  /// Proposes a further replica for the partition. Returns false if that is not possible.
   bool grow(planned_group& group, std::uint32_t partition) {
     const auto add = group.layout.best_addition(partition, no_node);
     return add != no_node && propose(group, {partition, add, no_node});
@@ -500,8 +539,8 @@ class planning_round {
   room_shortage shortage_;
   std::vector<node_traffic> traffic_;  ///< By node.
   std::deque<planned_group> groups_;   ///< The metadata group comes first.
-  std::size_t deferred_ = 0;
-  bool is_paused_ = false;
+  std::size_t deferred_ = 0;           ///< The number of deferred changes.
+  bool is_paused_ = false;             ///< See check_absent_share().
   plan plan_;
 };
 

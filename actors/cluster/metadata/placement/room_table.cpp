@@ -1,3 +1,8 @@
+// The *room* of a node is the memory and the disk space that it can still give to replicas. The
+// constructor opens an *account* for each node from the node's report, and *books* the view's
+// assignments on it. The planner then asks fits() before each move, and records the move with
+// book().
+
 #include "actors/cluster/metadata/placement/room_table.hpp"
 
 #include "runtime/core/records/partition.hpp"
@@ -13,11 +18,17 @@ namespace {
 
 /// The number of nodes whose room a shortage lists.
 constexpr std::size_t described_nodes_max = 3;
+/// For `room_demand::ample`, a node must keep this fraction of what it stores free: one quarter.
+constexpr std::int64_t ample_room_divisor = 4;
+/// A node is nearly full if less than this fraction of what it stores is free. The gap to the
+/// fraction above keeps a node that has just received a replica from having to shed one.
+constexpr std::int64_t nearly_full_divisor = 16;
 
 void add_size(replica_size& sum, const replica_size& more) {
   sum = {sum.data + more.data, sum.memory + more.memory, sum.disk + more.disk};
 }
 
+/// Returns the size that `node` has reported for its `replica`, or zero.
 replica_size reported_size(const cluster_room& room, node_id node, actor_key replica) {
   const auto report = room.nodes->find(node);
   if (report == room.nodes->end()) return {};
@@ -32,6 +43,8 @@ void room_shortage::add(const replica_size& more) {
   add_size(size, more);
 }
 
+/// Books a replica of `size`. `missing_share` is the part, from 0 to 1, that has yet to arrive.
+/// Only that part is deducted, because the node's report already reflects the rest.
 void room_table::account::receive(const replica_size& size, double missing_share) {
   memory_room -= static_cast<std::int64_t>(missing_share * static_cast<double>(size.memory));
   incoming_disk += static_cast<std::int64_t>(missing_share * static_cast<double>(size.disk));
@@ -44,7 +57,7 @@ room_table::room_table(const cluster_view& view, const cluster_room& room)
   if (!room.nodes) return;
   for (node_index i = 0; i < view.nodes.size(); ++i)
     if (const auto report = room.nodes->find(view.nodes[i].id); report != room.nodes->end())
-      accounts_[i] = {true, report->second.memory, report->second.disk};
+      accounts_[i] = {/*has_report=*/true, report->second.memory, report->second.disk};
 
   // Book each partition on its nodes. The metadata group and the lease groups store no user data.
   for (const auto& [name, group] : view.placements) {
@@ -56,7 +69,7 @@ room_table::room_table(const cluster_view& view, const cluster_room& room)
   }
 }
 
-/// Returns the size of the partition.
+/// Books the partition with the assignment `row` on each of its nodes, and returns its size.
 replica_size room_table::book_assignment(const assignment& row, actor_key replica,
                                          const cluster_room& room) {
   // A replica that is being copied is still small, so the largest one gives the partition's size.
@@ -88,9 +101,9 @@ bool room_table::fits(node_index node, const replica_size& size, room_demand dem
   if (demand == room_demand::ignored || view_.nodes[node].is_witness) return true;
   // Book the replica on a copy of the account.
   auto after = accounts_[node];
-  after.receive(size, 1);
+  after.receive(size, /*missing_share=*/1);
   const auto spare = [demand](std::int64_t stored) {
-    return demand == room_demand::ample ? stored / 4 : 0;
+    return demand == room_demand::ample ? stored / ample_room_divisor : 0;
   };
   // A new copy also preallocates segments, and may hold a received snapshot beside its log. If that
   // made the node nearly full, the replica would move back and forth.
@@ -107,7 +120,7 @@ bool room_table::is_nearly_full(node_index node) const {
   const auto& own = accounts_[node];
   // The outgoing replicas count as gone. A node that will store nothing needs no relief.
   const auto is_tight = [](std::int64_t room, std::int64_t stored, std::int64_t outgoing) {
-    return stored > outgoing && room + outgoing < (stored - outgoing) / 16;
+    return stored > outgoing && room + outgoing < (stored - outgoing) / nearly_full_divisor;
   };
   return is_tight(own.memory_room, own.stored.memory, own.outgoing.memory) ||
          is_tight(own.disk_room(), own.stored.disk, own.outgoing.disk);
@@ -115,12 +128,14 @@ bool room_table::is_nearly_full(node_index node) const {
 
 void room_table::book(const replica_size& size, node_index from, node_index to) {
   if (from != no_node) add_size(accounts_[from].outgoing, size);
-  if (to != no_node && !view_.nodes[to].is_witness) accounts_[to].receive(size, 1);
+  if (to != no_node && !view_.nodes[to].is_witness)
+    accounts_[to].receive(size, /*missing_share=*/1);
 }
 
 std::string room_table::describe(const room_shortage& shortage,
                                  std::vector<node_index> candidates) const {
-  // A node with much room is no help if it stores the partitions already.
+  // List the nodes with the least room. A node with much room would only confuse the operator: it
+  // was passed over because it stores the partitions already.
   std::ranges::stable_sort(candidates, {}, [this](node_index node) {
     return std::min(accounts_[node].memory_room, accounts_[node].disk_room());
   });

@@ -336,9 +336,9 @@ std::optional<std::string> dispatcher::reason_to_wait(work_id work, StoredMessag
         pending.getType());
   if (handler != nullptr) {
     const stored_record<capnp::AnyPointer> body{pending.getBody()};
-    if (const auto unknown = find_unknown_field(handler->request, *body); !unknown.empty())
+    if (const auto unknown = find_unknown_field(handler->request, *body))
       return fmt::format("a message from {} to {} sets {}; finish the upgrade", describe(sender),
-                         describe(receiver), unknown);
+                         describe(receiver), *unknown);
   }
 
   if (environment_.verdict(work) == crash_verdict::wait)

@@ -519,8 +519,8 @@ std::size_t entity_transaction::prepare(staged_message& staged) {
   // During an upgrade, a handler may copy a struct that a newer version has stored into a message.
   // A receiver waits until it knows all fields of a message, which might be never.
   const stored_record<capnp::AnyPointer> body{staged.body};
-  if (const auto unknown = find_unknown_field(staged.type, *body); !unknown.empty())
-    throw unknown_field_error{entity_.name + " sends a message with " + unknown +
+  if (const auto unknown = find_unknown_field(staged.type, *body))
+    throw unknown_field_error{entity_.name + " sends a message with " + *unknown +
                               "; upgrade all nodes, or copy only the known fields"};
 
   // Backpressure applies only to a client's call. Messages and answers are never rejected for a

@@ -235,8 +235,8 @@ void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader 
 }
 
 void require_known_fields(capnp::StructSchema schema, capnp::AnyStruct::Reader body) {
-  if (const auto unknown = find_unknown_field(schema, body); !unknown.empty())
-    throw unknown_field_error{"the request sets " + unknown + "; upgrade all nodes first"};
+  if (const auto unknown = find_unknown_field(schema, body))
+    throw unknown_field_error{"the request sets " + *unknown + "; upgrade all nodes first"};
 }
 
 std::string cut_rejection_text(std::string_view text, std::size_t size) {

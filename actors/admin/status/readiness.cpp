@@ -93,25 +93,26 @@ bool reaches_replicas(const node_snapshot& view, const assignment& row, std::siz
   return linked >= (needed > 0 ? needed : row.replicas.size() / 2 + 1);
 }
 
-/// Returns which link the node's requests lack, or an empty string. A Raft leader steps down
+/// Returns which link the node's requests lack, or nullopt. A Raft leader steps down
 /// without its quorum. A replica with several writers does not, and does not even notice a link
 /// that fails only in the direction away from it.
-std::string find_missing_link(const node_snapshot& view, const assignment& row,
-                              const local_report& local) {
+std::optional<std::string> find_missing_link(const node_snapshot& view, const assignment& row,
+                                             const local_report& local) {
   // Without a running executor, the node must reach enough replicas for a new one to emerge.
   const auto executor = node_id_of(local.executor);
   if (local.executor.empty() || !is_running(view, executor)) {
-    if (reaches_replicas(view, row, local.condition.write_quorum)) return {};
+    if (reaches_replicas(view, row, local.condition.write_quorum)) return std::nullopt;
     return "no majority of the replicas is reachable";
   }
 
   // A request travels from this node to the executor, and from there to a quorum.
   if (!is_linked_to(view, executor))
     return local.executor + " has no link to this node; check the network";
-  if (local.condition.write_quorum == 0) return {};
+  if (local.condition.write_quorum == 0) return std::nullopt;
   const auto hears = std::bind_front(is_heard_by, std::cref(view));
   const auto can_store = [](node_id) { return true; };
-  if (is_linked_to_quorum(executor, local.condition, row.replicas, hears, can_store)) return {};
+  if (is_linked_to_quorum(executor, local.condition, row.replicas, hears, can_store))
+    return std::nullopt;
   return local.executor + " has no link to enough replicas; check the network";
 }
 
@@ -136,8 +137,8 @@ std::optional<unreadiness> check_partition(const node_snapshot& view,
   // The remaining rules follow a request: it is accepted, reaches a quorum, and gets a response.
   if (local.condition.service == service_state::REFUSES)
     return breaks(readiness_rule::accepts, local.reason);
-  if (const auto link = row ? find_missing_link(view, *row, local) : ""; !link.empty())
-    return breaks(readiness_rule::reaches_quorum, link);
+  if (const auto link = row ? find_missing_link(view, *row, local) : std::nullopt)
+    return breaks(readiness_rule::reaches_quorum, *link);
   if (!view.unserved.empty() && std::ranges::binary_search(view.unserved, group()))
     return breaks(readiness_rule::gets_responses, "the writes through this node get no response");
   return std::nullopt;

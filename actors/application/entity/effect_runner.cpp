@@ -49,8 +49,8 @@ std::optional<std::string> reason_to_postpone(const detail::handler_info* handle
     return "has no handler for a pending message; finish the upgrade, or restore the handler";
   const stored_record<capnp::AnyPointer> body{pending.getBody()};
   const auto unknown = find_unknown_field(handler->request, *body);
-  if (unknown.empty()) return std::nullopt;
-  return "has a pending message with " + unknown + "; finish the upgrade";
+  if (!unknown) return std::nullopt;
+  return "has a pending message with " + *unknown + "; finish the upgrade";
 }
 
 /// Returns the delay after the attempt `number` of `effect`. Jitter from `random` spreads the

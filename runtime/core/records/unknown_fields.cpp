@@ -315,16 +315,21 @@ class layout_checker {
 
 }  // namespace
 
-std::string find_unknown_field(capnp::StructSchema schema, capnp::AnyPointer::Reader body) {
-  return body.isStruct() ? find_unknown_field(schema, body.getAs<capnp::AnyStruct>()) : "";
+std::optional<std::string> find_unknown_field(capnp::StructSchema schema,
+                                              capnp::AnyPointer::Reader body) {
+  if (!body.isStruct()) return std::nullopt;
+  return find_unknown_field(schema, body.getAs<capnp::AnyStruct>());
 }
 
-std::string find_unknown_field(capnp::StructSchema schema, capnp::AnyStruct::Reader body) {
+std::optional<std::string> find_unknown_field(capnp::StructSchema schema,
+                                              capnp::AnyStruct::Reader body) {
   // A cache for each thread needs no lock.
   thread_local layout_cache layouts;
   layout_checker checker;
   (void)checker.check_struct(layouts.layout_of(schema), body);
-  return checker.take_finding();
+  auto finding = checker.take_finding();
+  if (finding.empty()) return std::nullopt;
+  return finding;
 }
 
 }  // namespace understudy

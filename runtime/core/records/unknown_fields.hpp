@@ -12,17 +12,20 @@
 #include <capnp/any.h>
 #include <capnp/schema.h>
 
+#include <optional>
 #include <string>
 
 namespace understudy {
 
 /// Describes the first field, union member or enumerant that `body` sets and that `schema` lacks,
-/// for example as "a field of Pay that this version of the program lacks". Returns an empty string
+/// for example as "a field of Pay that this version of the program lacks". Returns nullopt
 /// if there is none. An empty text, list or struct counts as not set. The content of an AnyPointer
 /// field is not checked. Thread-safe.
 /// @throws kj::Exception if `body` exceeds the nesting limit or the traversal limit of its reader.
-std::string find_unknown_field(capnp::StructSchema schema, capnp::AnyPointer::Reader body);
+std::optional<std::string> find_unknown_field(capnp::StructSchema schema,
+                                              capnp::AnyPointer::Reader body);
 /// Like the previous function, for a body that the caller has opened already.
-std::string find_unknown_field(capnp::StructSchema schema, capnp::AnyStruct::Reader body);
+std::optional<std::string> find_unknown_field(capnp::StructSchema schema,
+                                              capnp::AnyStruct::Reader body);
 
 }  // namespace understudy

@@ -100,7 +100,7 @@ status from_capnp(std::string_view bytes, capnp::DynamicStruct::Builder out) try
 
   // The copy would drop an unknown field, and the handler would do less than the client has asked.
   const auto unknown = find_unknown_field(out.getSchema(), checked.getRoot<capnp::AnyPointer>());
-  if (!unknown.empty()) return failure{errc::invalid_input, "the request sets " + unknown};
+  if (unknown) return failure{errc::invalid_input, "the request sets " + *unknown};
 
   schema_copier copier{json_format::request_struct_bytes_max / sizeof(capnp::word)};
   if (copier.copy_struct(copied.getRoot<capnp::DynamicStruct>(out.getSchema()), out)) return done{};

@@ -24,8 +24,8 @@ std::string unknown_in(const std::function<void(New::Builder)>& fill) {
   capnp::MallocMessageBuilder arena;
   fill(arena.initRoot<New>());
   const auto body = arena.getRoot<capnp::AnyPointer>().asReader();
-  EXPECT_EQ(us::find_unknown_field(capnp::Schema::from<New>(), body), "");
-  return us::find_unknown_field(capnp::Schema::from<Old>(), body);
+  EXPECT_EQ(us::find_unknown_field(capnp::Schema::from<New>(), body), std::nullopt);
+  return us::find_unknown_field(capnp::Schema::from<Old>(), body).value_or("");
 }
 
 TEST(UnknownFields, AreNotFoundInKnownFields) {
@@ -92,7 +92,7 @@ TEST(UnknownFields, AreNotFoundInAnOlderRequest) {
   request.initItems(1)[0].setId(1);
   EXPECT_EQ(us::find_unknown_field(capnp::Schema::from<New>(),
                                    arena.getRoot<capnp::AnyPointer>().asReader()),
-            "");
+            std::nullopt);
 }
 
 TEST(UnknownFields, PassTheHttpApiOnlyAtTheirDefaults) {

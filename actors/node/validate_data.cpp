@@ -11,7 +11,9 @@ namespace {
 /// Deletes the recorded partition count in `directory` if no partition has followed it. A node that
 /// has only waited for its cluster can thus start with a corrected file.
 status forget_unused_partition_count(disk& data, const std::string& directory) {
-  const auto partitions = parent_of(parent_of(log_directory_of(directory, {0, 2})));
+  // Derive the directory of all partitions from the log directory of any one of several.
+  constexpr partition_id any_of_several{0, 2};
+  const auto partitions = parent_of(parent_of(log_directory_of(directory, any_of_several)));
   auto names = data.list(partitions);
   if (!names) return names.error();
 
@@ -25,7 +27,8 @@ status forget_unused_partition_count(disk& data, const std::string& directory) {
 
 }  // namespace
 
-/// Patterns cannot read each other's files, so the service would appear empty.
+/// Looks into the directory of each replication pattern. Patterns cannot read each other's files,
+/// so with data of another pattern, the service would appear empty.
 status validate_service_data(const service_config& service, disk& data) {
   for (const auto& other : all_patterns()) {
     const auto directory = other.directory(service.name);

@@ -1,3 +1,18 @@
+// read_file() reads a configuration in this order, and the functions above it each read one table:
+//
+// 1. [cluster], whose profile gives the defaults of the timing.
+// 2. [timing], [link], [log], [moves] and [tracing].
+// 3. [service.NAME] and [[node]].
+// 4. The keys that need both services and nodes, such as `witnesses` and `addresses`.
+// 5. [singleton.NAME], and the program's own tables.
+//
+// The first invalid key throws config_error, which the public functions return as an error.
+//
+// The same code reads an operator's file and the *stored* settings that a node has received from
+// its cluster. A file must follow the current rules. Stored settings may date from an earlier
+// release, and must keep working, so `is_stored` and `is_received` admit a few retired keys and
+// values.
+
 #include <understudy/config.hpp>
 
 #include "runtime/config_file/common_tables.hpp"
@@ -94,6 +109,7 @@ const pattern_traits& read_pattern(const toml_reader& from) {
   return pattern;
 }
 
+/// Reads the key `reads`. Only a pattern with a read policy, which is leaderless, has a choice.
 /// Stored settings of a leaderless service may still have "linearizable", which counts as "quorum".
 read_policy read_read_policy(const toml_reader& from, const pattern_traits& pattern,
                              acknowledgement acknowledge, bool is_stored) {
@@ -102,7 +118,8 @@ read_policy read_read_policy(const toml_reader& from, const pattern_traits& patt
   // Without a read policy, the key only has to fit the other settings.
   if (!pattern.has_read_policy) {
     const auto level = from.string_or("reads", "local");
-    // read_pattern() has refused those of the three levels that the pattern lacks.
+    // read_pattern() has refused those of the three levels that the pattern lacks. Any other value
+    // gets the same error.
     if (level != "linearizable" && level != "quorum" && level != "local")
       for (const auto& each : pattern.rejected_keys)
         if (each.key == "reads") from.fail("reads", std::string{each.reason});
@@ -155,9 +172,10 @@ std::uint32_t read_partitions(const std::string& name, const toml_reader& from, 
   if (count == 1) return 1;
   if (passive)
     from.fail("partitions",
-              // A service can have partitions only if each of its requests can be routed to one.
               "virtual addresses follow a single leader, but each partition has its own leader; "
               "remove this key or use failover = \"active-active\"");
+
+  // A service can have partitions only if each of its requests can be routed to one.
   if (const auto it = schema.unpartitionable.find(name); it != schema.unpartitionable.end())
     from.fail("partitions", "must be 1: " + name + " does not declare the keys of its request " +
                                 it->second + "; the program must call declare_keys<" + it->second +
@@ -487,7 +505,7 @@ std::vector<std::string> read_http_hosts(const toml_reader& from) {
   return hosts;
 }
 
-/// `other_nodes` is null unless the configuration was received from a cluster.
+/// Reads a whole configuration. `other_nodes` is null unless it was received from a cluster.
 cluster_config read_file(const toml_reader& root, const std::string& file,
                          const config_schema& schema, const local_nodes& local = {},
                          file_purpose purpose = file_purpose::founding,

@@ -1,3 +1,12 @@
+// The settings are kept as TOML text, and this file handles that text in two ways:
+//
+// - To compare or hash two versions, it *flattens* each into a map from dotted keys to values. The
+//   layout and the order of the text then do not matter.
+// - To validate a version, it adds a stand-in node, and runs the reader for ordinary files.
+//
+// A *retired* key or value is one that an earlier release has accepted. A file may no longer have
+// it, but the settings that a cluster has stored may.
+
 #include "runtime/config_file/shared_settings.hpp"
 
 #include "runtime/config_file/common_tables.hpp"

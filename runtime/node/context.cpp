@@ -40,6 +40,8 @@ bool node_context::has_node(node_id node) const {
 }
 
 std::int64_t node_context::cluster_time_ms() const {
+  // Use the own wall clock if it lies between the two medians of all clocks, and otherwise the
+  // nearer median.
   const auto median = median_of(observed->clocks.readings(*ports.clock));
   return std::clamp(ports.clock->wall_ms(), median.low_ms, median.high_ms);
 }
@@ -48,7 +50,7 @@ std::optional<std::int64_t> node_context::majority_time_ms() const {
   auto readings = observed->clocks.readings(*ports.clock);
   const auto majority = view()->nodes.size() / 2 + 1;
   if (readings.size() < majority) return std::nullopt;
-  // This reading and all later ones are a majority.
+  // Take the latest time that a majority of the clocks has reached.
   std::ranges::sort(readings);
   return readings[readings.size() - majority];
 }

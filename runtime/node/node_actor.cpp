@@ -1,3 +1,13 @@
+// An actor receives three kinds of messages, which serve() dispatches: a *task* is a function to
+// run, such as that of a timer; a *local message* is a struct from the same node; a *frame* is a
+// Cap'n Proto message from any node.
+//
+// ask() is a request with one reply. send_request() registers a key for that reply alone, and
+// finish_request() releases the key when the reply arrives, or the time is up.
+//
+// The *inspector* exists only in a simulation. It checks the invariants of the replicas after each
+// event, and checks that each *backlog*, which is a queue of an actor, empties in the end.
+
 #include "runtime/node/node_actor.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -63,11 +73,14 @@ void node_actor::on_exit() {
   // The pending timers must not keep the actor alive.
   if (const auto anchor = timer_anchor_.lock()) *anchor = nullptr;
 
-  // A simulation reports this backlog, which never empties, if the ended actor is not destroyed.
+  // An actor that has ended should soon be destroyed, which also removes its backlogs. This backlog
+  // is never empty, so a simulation finds an actor that some reference keeps alive.
   backlogs_.clear();
   inspect_backlog(std::string{"ended actor "} + name(), [] { return 1; });
 }
 
+/// Returns the one handle of this actor that all pending timers share. The timers keep the actor
+/// alive through it, until on_exit() clears it.
 std::shared_ptr<caf::actor> node_actor::timer_anchor() {
   auto anchor = timer_anchor_.lock();
   if (!anchor) {
@@ -82,7 +95,8 @@ void node_actor::inspect_backlog(std::string_view what, std::function<std::size_
     backlogs_.push_back(std::move(gauge));
 }
 
-/// The keys start at a random number, so that no reply to an earlier actor matches.
+/// Returns a new address for the reply to one ask(). The keys start at a random number, so that a
+/// late reply to an earlier actor matches none. Halving leaves room to count up.
 actor_key node_actor::next_reply_key() {
   if (last_reply_key_.is_none()) last_reply_key_ = {node_->ports.random->next() / 2};
   last_reply_key_ = last_reply_key_.next();
@@ -192,10 +206,13 @@ void report_dropped(const node_context& node, const frame& f, std::string_view r
                                             "Frames that were not delivered",
                                             {{"reason", std::string{reason}}});
   dropped.add();
-  // Count every dropped frame, but log only the first 16 and then each power of two, so that a peer
-  // cannot flood the log.
+
+  // Count every dropped frame, but log only the first few and then each power of two, so that a
+  // peer cannot flood the log.
+  constexpr std::uint64_t always_logged_max = 16;
   const auto count = static_cast<std::uint64_t>(dropped.value());
-  if (count > 16 && !std::has_single_bit(count)) return;
+  if (count > always_logged_max && !std::has_single_bit(count)) return;
+
   // Frames for an actor that has terminated or not yet started are normal during every shutdown and
   // startup.
   auto level = reason == "no_actor" ? severity::debug : severity::warning;

@@ -31,7 +31,9 @@ acknowledged_writes locate_acknowledged_writes(agent_client& agents,
   for (const auto& node : agents.nodes())
     add(agents.run(node, step::LOCATE, agents.stored_on(node, multi_writer)), node);
 
-  // N - W + 1 replicas overlap every write quorum. An unacknowledged write may have one copy.
+  // Check that enough replicas have answered. A write is on W of the N replicas, so any N - W + 1
+  // of them include one that has it. `needs_all_replicas` also demands the writes that are not
+  // acknowledged yet, which may have only one copy. With a leader, one answer is enough.
   for (const auto& each : partitions) {
     const auto& layout = agents.services().at(each.service);
     const auto copies = needs_all_replicas ? 1 : layout.write_quorum;

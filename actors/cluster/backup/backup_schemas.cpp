@@ -71,7 +71,8 @@ result<std::string> collect_catalog(const agent_client& agents) {
   if (nodes.empty()) return last_error;
 
   auto catalog = newest_catalog(nodes);
-  // A node that still runs a version from before an accepted change adds nothing.
+  // Add the versions that run on the nodes, which the view may not list yet. A version from before
+  // an accepted change is incompatible with the catalog, and is left out.
   for (const auto& each : nodes)
     if (auto next = add_versions(catalog, each.versions, each.accepted)) catalog = std::move(*next);
 

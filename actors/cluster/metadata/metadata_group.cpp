@@ -47,7 +47,8 @@ status publish_first_view(const node_context& node, const cluster_config& config
                           const shared_bytes& schemas) {
   auto stored = load_view(*node.ports.disk);
   if (stored) {
-    // An earlier read of the file, for the node's links, may have failed.
+    // The node's settings normally follow this view already, because the file was read for the
+    // links. But that earlier read may have failed.
     if (node.access.settings) node.access.settings->follow(*stored);
     node.views->publish(std::move(*stored));
   } else if (stored.error().code == errc::corrupted) {

@@ -12,7 +12,10 @@ namespace understudy {
 
 namespace {
 
+/// An empty file `since-VERSION` records the assignment version that has added the replica. A
+/// replica that has been there from the start has no such file, and counts as version 1.
 constexpr std::string_view since_prefix = "since-";
+/// An empty file that exists from the start of a deletion to its end.
 constexpr const char* deletion_mark = "deleting";
 constexpr const char* log_name = "log";
 constexpr const char* loss_journal_name = "losses";
@@ -41,8 +44,10 @@ status remove_all_but_log(disk& storage, const std::string& directory) {
   return storage.sync_directory(directory);
 }
 
-/// Renames the log before it removes any segment, so that `journal_losses` never reads a part of
-/// the log.
+/// Journals the lost writes of the log, and then removes the log.
+///
+/// If a crash interrupted the removal of the segments, the next attempt would journal from a part
+/// of the log. The log is therefore renamed first, which is atomic.
 status remove_log(disk& storage, const std::string& directory,
                   const std::function<status()>& journal_losses) {
   const auto names = storage.list(directory);
@@ -60,12 +65,14 @@ status remove_log(disk& storage, const std::string& directory,
   return remove_all_but_log(storage, directory);
 }
 
+/// Deletes a replica's files, in steps that can be repeated after a crash.
 status delete_replica_files(const std::shared_ptr<disk>& storage, const std::string& directory,
                             const std::function<status()>& journal_losses) {
   // With the mark, the next start completes a deletion that a crash has interrupted.
   if (auto marked = create_mark(*storage, directory, deletion_mark); !marked) return marked;
 
-  // Fence the background work items that the stopped replica has left behind.
+  // The stopped replica may have left work items behind. Taking over its directories keeps them
+  // from writing there.
   for (const auto* name : {"/log", "/snapshots"})
     (void)acquire_directory(storage, directory + name);
 

@@ -36,8 +36,11 @@ bool has_terminal() {
   return static_cast<bool>(owned_socket{open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY)});
 }
 
-/// Runs on the thread of an effect, which unblocks the signals for the sake of its child processes.
-/// Blocks the signal on that thread and raises it again, until only the queue can take it.
+/// The handler for a signal that has reached a thread instead of the queue.
+///
+/// The thread of an effect does not block the signals, because its child processes would inherit
+/// that. The handler blocks the signal on that thread and raises it again, until no thread is left
+/// that could take it, and it goes to the queue.
 void pass_to_queue(int number, siginfo_t*, void* context) {
   sigaddset(&static_cast<ucontext_t*>(context)->uc_sigmask, number);
   kill(getpid(), number);
@@ -51,6 +54,7 @@ void add_unless_handled(sigset_t& set, int number) {
   // A profiler, for example, has a handler of its own.
   const bool handled =
       !ignored && current.sa_handler != SIG_DFL && current.sa_sigaction != pass_to_queue;
+  // An ignored SIGHUP comes from nohup, and stays ignored.
   if (handled || (ignored && number == SIGHUP)) return;
   sigaddset(&set, number);
   current.sa_sigaction = pass_to_queue;
@@ -75,7 +79,8 @@ signal_queue::signal_queue(std::initializer_list<int> extra_signals)
   fd_ = checked_fd(signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK), "signalfd");
 }
 
-/// The meaning of SIGHUP depends on its sender, which pass_to_queue() would replace.
+/// The other threads must block SIGHUP. Its meaning depends on its sender (see next()), and if
+/// pass_to_queue() raised it again, the sender would be this process.
 sigset_t signal_queue::mask_of_other_threads() {
   sigset_t set;
   sigemptyset(&set);

@@ -1,3 +1,15 @@
+// run_owned_nodes(), at the end of the file, takes the nodes of this process through three phases:
+//
+// 1. node_runner::prepare() opens the resources of each node: host names, ports and the data
+//    directory. An error here ends the start with its reason, before any actor runs.
+// 2. node_runner::run() starts the actors, and blocks until they have exited.
+// 3. run() then releases the resources.
+//
+// The *owner* is whoever runs the nodes: the command line, or an embedding program. An *assembly*
+// supplies the parts of a node that depend on the program, and app_assembly is the one for an
+// `app`. A node *needs a new start* if the cluster has other settings than those with which it was
+// configured. The result is then `start_again_code`.
+
 #include "actors/node/host/node_runner.hpp"
 
 #include "actors/admin/http/admin_api.hpp"
@@ -45,15 +57,15 @@ class app_assembly final : public node_assembly {
                const run_options& options)
       : application_(std::move(application)), config_(config), local_(local), options_(options) {}
 
-  // Checks that the frontend ports are available before any actor starts. A frontend actor binds
-  // its own port, so the supervisor would otherwise keep retrying an error that only the operator
-  // can fix.
+  /// Sets the node's limits, and checks that the frontend ports are available before any actor
+  /// starts. A frontend actor binds its own port, so the supervisor would otherwise keep retrying
+  /// an error that only the operator can fix.
   status open_sockets(live_node_options& options) override {
     if (auto supported = validate_components(config_); !supported) return supported;
     if (auto limited = apply_limits(options); !limited) return limited;
     options.threads = own_threads();
     for (const auto& [key, address] : local_.frontends) {
-      if (key == http_key) continue;  // Is open already.
+      if (key == http_key) continue;  // node_runner::prepare() has bound this port already.
       if (auto available = listen_on_all(address, key); !available) return available.error();
     }
     return done{};
@@ -111,6 +123,8 @@ class app_assembly final : public node_assembly {
 
   unsigned http_threads() const override { return http_threads_of(local_); }
 
+  /// Only the program's own CAF actors need worker threads. A program without any gets threads only
+  /// if the configuration asks for them.
   unsigned threads() const override {
     const auto needs_workers = [](const app_actor& each) {
       return each.receiver && each.receiver->is_caf_actor;
@@ -187,8 +201,10 @@ class app_assembly final : public node_assembly {
   /// Fails if the replicas that the configuration gives this node need more than `limit` bytes.
   status check_replicas_fit(std::uint64_t limit) const {
     const auto nodes = config_.nodes.size();
-    // The planner gives a joining node only what fits, and may have moved replicas since the first
-    // start to nodes that the configuration does not list.
+
+    // A service on all nodes always counts. One with a replication factor counts only at the first
+    // start. Later, the planner gives the node only what fits, and may have moved replicas to nodes
+    // that the configuration does not list.
     std::error_code ignored;
     const bool is_founding =
         !std::filesystem::exists(std::filesystem::path{local_.data} / view_file, ignored);
@@ -202,10 +218,12 @@ class app_assembly final : public node_assembly {
           settings->replicas == 0 ? nodes : std::min<std::size_t>(settings->replicas, nodes);
       count += settings->partitions * copies / nodes;
     }
+
     // A further thread keeps about 1 MiB for its stack and the pages of its allocator. Only half of
-    // a small limit is outside the headroom.
+    // a small limit is outside the headroom, so the limit must grow by twice that.
+    constexpr std::uint64_t limit_bytes_per_thread = 2u << 20;
     const std::uint64_t further_threads = http_threads() - 1;
-    const auto needed = rules::memory_limit_min(count) + further_threads * (2u << 20);
+    const auto needed = rules::memory_limit_min(count) + further_threads * limit_bytes_per_thread;
     if (count == 0 || local_.is_witness || limit >= needed) return done{};
     return failure{
         errc::invalid_config,
@@ -229,7 +247,7 @@ struct running_node {
   std::unique_ptr<http_server> http;
   std::unique_ptr<live_node> live;
   std::unique_ptr<node_assembly> assembly;
-  bool up = false;
+  bool up = false;  ///< True once all_up() has logged that the node is up.
 
   const node_context& node() const { return *live->node(); }
   bool needs_new_start() const {
@@ -237,9 +255,11 @@ struct running_node {
   }
 };
 
-/// Announces the next start of a stopped node, and renames the directories that the node has
-/// created for other partitions or another pattern than the cluster has. Their replicas never found
-/// a group.
+/// Prepares a stopped node for a start with the cluster's settings.
+///
+/// The node has run with the settings of its file, and may have created directories for another
+/// pattern or partition count than the cluster has. Their replicas never found a group. The
+/// directories would block the next start, so they are renamed.
 void prepare_new_start(const node_context& node, const cluster_config& started) {
   const auto cluster = node.access.settings->current();
   node.ports.log->write(
@@ -343,14 +363,18 @@ void node_runner::start(running_node& n) {
 }
 
 int node_runner::run() {
+  // If a node needs a new start already, no actor starts, and the caller tries again.
   auto code = start_again_code;
   if (std::ranges::none_of(nodes_, &running_node::needs_new_start)) {
     for (auto& n : nodes_) start(n);
-    code = shutdown_.wait([this] { return !all_up(); },
-                          // A client that returns to an idle connection would meet a stopped node.
-                          [&http = nodes_.front().http] {
-                            if (http) http->close_idle();
-                          });
+
+    // Once the node has waited for the others, it closes its idle connections. A client that
+    // returned to one of them would meet a stopped node.
+    const auto is_starting = [this] { return !all_up(); };
+    const auto close_idle_connections = [&http = nodes_.front().http] {
+      if (http) http->close_idle();
+    };
+    code = shutdown_.wait(is_starting, close_idle_connections);
     shutdown_.owner().on_actors_exited();
   }
 
@@ -372,8 +396,8 @@ void node_runner::report_abandoned(std::size_t actor_count) const {
                           actor_count));
 }
 
-// Returns true once every node is up. A node is up when the admin actor, which starts last, is
-// registered.
+/// Returns true once every node is up, and then tells the owner. Logs each node as it comes up. A
+/// node is up when the admin actor, which starts last, is registered.
 bool node_runner::all_up() {
   bool all = true;
   for (auto& n : nodes_) {
@@ -388,8 +412,10 @@ bool node_runner::all_up() {
   return all;
 }
 
-// A node refuses requests until its first view, and scripts send theirs as soon as the command
-// `cluster` reports that every node is up. A node that cannot get a view delays that only briefly.
+/// Returns true while the report that `node` is up should wait for the node's first view.
+///
+/// Scripts send their requests as soon as the command `cluster` reports that every node is up, and
+/// a node refuses requests until it has a view. The wait is short, in case no view ever comes.
 bool node_runner::awaits_auto_init(const node_context& node) const {
   return options_.ready_fd >= 0 && config_.auto_init && node.view()->is_provisional &&
          std::chrono::steady_clock::now() - started_at_ < node.timing.request_timeout;

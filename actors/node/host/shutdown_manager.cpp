@@ -79,6 +79,8 @@ int shutdown_manager::wait(const std::function<bool()>& is_starting,
   return is_graceful && !has_failed ? exit_ok : exit_failed;
 }
 
+/// Waits up to `limit` for a request of the owner or a change of the mailbox, and then updates
+/// `is_stop_requested_` and `seen_`.
 void shutdown_manager::await_news(std::chrono::milliseconds limit) {
   (void)is_readable_within(limit, owner_.request_descriptor(), mailbox_->changed.fd());
   const auto log = [this](const std::string& text) {
@@ -94,6 +96,7 @@ void shutdown_manager::await_news(std::chrono::milliseconds limit) {
   seen_ = mailbox_->content;
 }
 
+/// Keeps serving until the other nodes can do without `node`, or until the owner's time is up.
 void shutdown_manager::await_other_nodes(const node_context& node) {
   const auto latest = std::make_shared<kj::MutexGuarded<std::shared_ptr<const cluster_snapshot>>>();
   const auto start = node.ports.clock->now();
@@ -111,9 +114,14 @@ void shutdown_manager::await_other_nodes(const node_context& node) {
     const auto& obstacle = advice.obstacle;
     if (!advice.is_worth_waiting) return;
     is_needed = advice.is_needed.value_or(is_needed);
-    // Even if all nodes stop, the notice is needed: it tells the waiting ones that they may go.
+
+    // The node may stop if nothing stands in the way. The silence of the others does not count as
+    // such if they have said before that they need this node. In any case, it stays for the notice
+    // time: other nodes that are stopping too learn from the notice that they may go.
     const bool may_stop = obstacle.empty() && !(advice.rests_on_silence && is_needed);
     if (may_stop && waited() >= node_departure::notice_time) return;
+
+    // Log each obstacle once.
     if (obstacle == logged_obstacle) continue;
     logged_obstacle = obstacle;
     if (!obstacle.empty())
@@ -129,6 +137,7 @@ void shutdown_manager::report_failure() {
   owner_.on_failure(text);
 }
 
+/// Sends `reason` to all root supervisors. Returns false if they have not all exited in time.
 bool shutdown_manager::stop_all(caf::exit_reason reason) {
   for (const auto& each : nodes_) caf::anon_send_exit(each.root, reason);
   const auto deadline = std::chrono::steady_clock::now() + shutdown_timeout;

@@ -43,9 +43,11 @@ distrusted_addresses::distrusted_addresses(disk& storage, const cluster_config& 
   is_sole_founder_ = !cluster.is_received && listed_.empty() && !is_copied_directory(storage);
 }
 
-/// Returns true if the node's own configuration names the cluster of `view`, and no other place.
-/// The first node of a cluster that has grown by joins names nobody, but must still be able to
-/// move.
+/// Returns true if the node's own configuration confirms that it belongs to the cluster of `view`.
+/// The configuration must name a node of the view at its address, and none at another address.
+///
+/// The founder of a cluster that has grown by joins has a file that names no other node. It must
+/// still be able to change its address, unless its directory is a copy.
 bool distrusted_addresses::agrees_with(const cluster_view& view) const {
   bool names_a_peer = is_sole_founder_;
   for (const auto& each : view.nodes) {

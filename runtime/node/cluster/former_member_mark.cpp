@@ -21,7 +21,8 @@ std::string directory_id_file() {
   return std::string{cluster_id_directory} + "/DIRECTORY";
 }
 
-/// The random half of an id has two parts. A copy keeps the lower one of its original as its upper.
+/// The random half of an id has an upper and a lower part of this many bits. A copy of a directory
+/// takes the lower part of its original as its upper part, and so can be recognized.
 constexpr unsigned id_part_bits = 16;
 constexpr std::uint64_t id_part_mask = (1u << id_part_bits) - 1;
 

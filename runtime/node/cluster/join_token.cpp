@@ -11,7 +11,8 @@ namespace understudy {
 
 namespace {
 
-/// A short suffix suffices, because a collision only makes a new node skip a seed.
+/// A token carries the ends of the revoked keys, so that a new node does not trust a seed that has
+/// such a key. A short suffix suffices, because a collision only makes the node skip a seed.
 constexpr std::size_t revoked_suffix_digits = 8;
 constexpr std::size_t revoked_suffixes_max = 32;
 

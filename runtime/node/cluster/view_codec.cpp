@@ -1,3 +1,8 @@
+// Each part of a view has a pair of functions, write_X() and read_X(), which copy it to and from
+// message::ClusterView. The readers throw kj::Exception for invalid input, which decode_view()
+// turns into an error. An encoded view is that message in Cap'n Proto's packed format. The file has
+// a checksum, followed by the encoded view.
+
 #include "runtime/node/cluster/view_codec.hpp"
 
 #include "runtime/ports/whole_file.hpp"
@@ -241,9 +246,8 @@ std::string encode_view(const cluster_view& view) {
   to.setFormat(view_format);
   to.setVersion(view.version);
   auto nodes = to.initNodes(list_size(view.nodes));
-  for (unsigned i = 0; i < nodes.size(); ++i) {
+  for (unsigned i = 0; i < nodes.size(); ++i)
     write_node(view.nodes[i], priority_of(view.nodes[i].id, view.priorities), nodes[i]);
-  }
   auto placements = to.initPlacements(list_size(view.placements));
   for (unsigned i = 0; const auto& [group, placement] : view.placements)
     write_placement(group, placement, placements[i++]);
@@ -289,8 +293,9 @@ status store_view(disk& storage, const cluster_view& view, const std::string& fi
   const auto stored = replace_file(storage, file, view_checksum(bytes) + bytes);
   if (!stored || file != view_file) return stored;
 
-  // Reserve the space for the next view, with room to grow. On a full disk, the space of the
-  // previous file suffices for the smaller size.
+  // A node must be able to store the next view even if its disk is full by then, so the space for
+  // that file is reserved now, with room to grow. If the disk is full already, the space that the
+  // previous file has freed still suffices for a view of the present size.
   constexpr std::size_t growth_bytes = 16u << 10;
   if (!reserve_replacement(storage, file, 2 * bytes.size() + growth_bytes))
     (void)reserve_replacement(storage, file, bytes.size() + sizeof(XXH64_canonical_t));

@@ -25,7 +25,8 @@ std::ptrdiff_t count_background_crashes(const std::vector<crash_record>& crashes
 }  // namespace
 
 bool crash_ledger::add(const crash_record& crash, time_point now) {
-  // expire() waits longer than this, so that nodes cannot hand an expired crash back and forth.
+  // The crash of a request counts only while it is recent. expire() keeps it for longer than that.
+  // Otherwise a peer would report the crash again right after this node has forgotten it.
   const bool counts = is_request_crash(crash)
                           ? now - crash.at < crash_evidence_length
                           : crash.subject.kind == work_subject::category::background;
@@ -36,7 +37,8 @@ bool crash_ledger::add(const crash_record& crash, time_point now) {
     return each.node == crash.node && each.incarnation == crash.incarnation;
   };
   if (const auto known = std::ranges::find_if(*crashes_, is_same); known != crashes_->end()) {
-    // A resumed crash stays as a tombstone, or a node that was down would bring the crash back.
+    // The crash is known, so the only possible news is that an operator has resumed its work. It
+    // then stays as a tombstone, or a node that was down would bring the crash back.
     if (known->is_resumed || !crash.is_resumed) return false;
     auto next = *crashes_;
     std::ranges::find_if(next, is_same)->is_resumed = true;
@@ -68,7 +70,8 @@ void crash_ledger::expire(time_point now) {
   if (next.size() < crashes_->size()) publish(std::move(next));
 }
 
-/// The caller holds the mutex.
+/// Replaces the list of crashes, and updates the flags that readers check without the mutex. The
+/// caller holds the mutex.
 void crash_ledger::publish(std::vector<crash_record> next) {
   std::erase_if(second_attempt_at_,
                 [&](const auto& each) { return count_background_crashes(next, each.first) == 0; });
@@ -83,11 +86,14 @@ std::shared_ptr<const std::vector<crash_record>> crash_ledger::all() const {
 }
 
 void accept_announced_crash(const node_context& node, const crash_record& crash) {
-  // The reporter's turn may come only after the request has been resent to this node.
+  // Add the crash at once, and do not leave that to the crash reporter. The client may resend the
+  // request to this node before the reporter has had its turn.
   if (!node.crashes->add(crash, node.ports.clock->now())) return;
   const auto reporter = node.registry->find(crash_reporter_key());
   if (!reporter) return;
-  // Through the clock, a simulation runs the reporter in its own node.
+
+  // Tell the reporter, which stores the ledger. The message goes through the node's clock, because
+  // a simulation then runs the reporter in the context of its own node.
   node.ports.clock->after({}, reporter, task{[address = reporter.address()] {
                             post(caf::actor_cast<caf::actor>(address), crash_announced{});
                           }});
@@ -140,6 +146,7 @@ void crash_ledger::append_relayed_handlers(std::vector<blocking_handler>& out, c
 
 namespace {
 
+/// Returns why earlier crashes of its handler park `request`, or nullopt.
 std::optional<parked_request> check_crashes(const node_context& node, const running_work& request) {
   const auto now = node.ports.clock->now();
   const auto crashes = node.crashes->all();
@@ -160,7 +167,8 @@ std::optional<parked_request> check_crashes(const node_context& node, const runn
 std::optional<parked_request> check_blocked_peers(const node_context& node,
                                                   const running_work& request,
                                                   std::vector<blocking_handler> blocking) {
-  // The C++ client tries the next node after a third of the request timeout.
+  // Consider the peers that this handler has blocked for a quarter of the request timeout. That is
+  // in time, because the C++ client tries the next node after a third of it.
   std::erase_if(blocking, [&](const blocking_handler& each) {
     return each.node == node.id || each.length < node.timing.request_timeout / 4 ||
            each.handler != request.handler;

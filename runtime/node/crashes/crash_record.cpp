@@ -76,7 +76,8 @@ crash_record read_crash(message::Crash::Reader crash, time_point now) {
 // -- The file
 
 crash_record crash_entry::to_record(const clock& time) const {
-  // If the clock has been set back by a day, the work must not stay parked for that day.
+  // The file has the wall time of the crash, which is converted to an age. That time is clamped to
+  // the past: if the clock has been set back by a day, the work must not stay parked for that day.
   const auto now_ms = time.wall_ms();
   const auto crashed_ms = std::clamp(wall_ms, now_ms - crash_age_ms_max, now_ms);
   return {.node = node,
@@ -107,7 +108,8 @@ std::vector<crash_record> decode_crash_file(std::string_view bytes, const clock&
   const std::string_view tag{crash_entry::current_format.data(),
                              crash_entry::current_format.size()};
   std::vector<crash_record> crashes;
-  // A full disk may have cut an entry short. Reading from the end finds the entries behind it.
+  // A full disk may have cut an entry short, which shifts all later ones. Each entry starts with
+  // the tag, so a search from the end of the file finds the complete entries.
   while (bytes.size() >= sizeof(crash_entry)) {
     const auto start = bytes.rfind(tag, bytes.size() - sizeof(crash_entry));
     if (start == bytes.npos) break;

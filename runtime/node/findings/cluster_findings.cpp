@@ -1,3 +1,7 @@
+// Each function returns a finding from its code, its nodes, a reason and a next step. A finding
+// that may be found for single nodes also lists its parameters as text, so that merging.cpp can
+// word it again for several nodes.
+
 #include "runtime/node/findings/cluster_findings.hpp"
 
 #include "runtime/node/findings/finding_code.hpp"

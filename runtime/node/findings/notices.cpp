@@ -1,3 +1,7 @@
+// Each function returns a finding from five parts: the code, the nodes, the reason, the next step,
+// and the function's own parameters as text. rebuild_finding() in merging.cpp reads those values by
+// their position, so a change here needs the same change there.
+
 #include "runtime/node/findings/notices.hpp"
 
 #include "runtime/node/findings/finding_code.hpp"

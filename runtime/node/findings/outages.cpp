@@ -1,3 +1,7 @@
+// The helpers at the top build the phrases that several outages share. Each public function then
+// words one outage: a reason, which says what does not serve and why, and a next step. if_known()
+// leaves out a clause whose fact is empty.
+
 #include "runtime/node/findings/outages.hpp"
 
 #include "runtime/core/ensure.hpp"

@@ -18,7 +18,8 @@ result<user_shares::ticket> user_shares::acquire(const std::string& name, user_r
   const auto found = counts_.find(name);
   const auto own = found == counts_.end() ? 0 : found->second;
 
-  // The share is three quarters of what the other users and the operators' reserve leave.
+  // The share is three quarters of what the other users leave. A sixteenth of the capacity is
+  // reserved for operators: it is rounded up, except that a capacity of 1 has no reserve.
   const auto reserved = role == user_role::operate ? 0 : (capacity_ + 14) / 16;
   const auto left = capacity_ - std::min(capacity_, reserved + total_ - own);
   if (const auto share = std::min(left - left / 4, share_max); own >= share)

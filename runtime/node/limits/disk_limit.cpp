@@ -40,7 +40,8 @@ void disk_limit::set_replica_size(actor_key replica, std::uint64_t data_bytes,
   if (data < size.data && size.data == usage_.largest_replica) has_largest_shrunk_ = true;
   const auto memory_bytes =
       memory_records == 0 ? 0 : data_bytes + memory_records * table_bytes_per_record;
-  // A new copy needs no retained log, and compacts its own log once its disk is tight.
+  // The disk size is what a new copy of the replica would need. The files may be much larger,
+  // because they include the retained log. A new copy compacts that once its disk is tight.
   size = {data, static_cast<std::int64_t>(memory_bytes),
           static_cast<std::int64_t>(std::min(file_bytes, 2 * data_bytes))};
   usage_.largest_replica = std::max(usage_.largest_replica, data);
@@ -56,8 +57,9 @@ void disk_limit::measure() {
   if (storage_) usage_.space = storage_->space();
 }
 
-/// A fast client fills a reserve between two heartbeats, so the peer is assumed to have used as
-/// much space since its report as this node has.
+/// Returns the room of `node`. A peer's report is as old as its last heartbeat, and a fast client
+/// can fill a reserve in that time. So the peer is assumed to have used as much space since its
+/// report as this node has.
 std::int64_t disk_limit::room_of(node_id node) const {
   if (node == self_) return usage_.room();
   const auto found = peers_.find(node);

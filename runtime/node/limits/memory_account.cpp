@@ -1,3 +1,11 @@
+// The node's memory limit is divided like this:
+//
+//   | records | free: half for the account, half for what no claim counts |
+//
+// The *headroom* is the part of the limit that records may never use (rules::memory_headroom()), so
+// it is all that is free on a *full* node. The account consists of one guaranteed share for each
+// use, and of the pool. The shares are fixed. fit_to() resizes the pool after each measurement.
+
 #include "runtime/node/limits/memory_account.hpp"
 
 #include "runtime/node/context.hpp"
@@ -38,25 +46,29 @@ memory_account::memory_account(std::uint64_t node_limit)
   fit_to(node_limit);
 }
 
-/// The account gets half. The other half is for what no claim counts: the running handler, the
-/// copies in logs, and freed memory that the allocator has not returned yet.
+/// The account gets half of `free_bytes`. The other half is for what no claim counts: the running
+/// handler, the copies of a write in the logs, and freed memory that the allocator still keeps.
 ///
-/// Gaps between records may take half of the headroom for good (rules::memory_room()). Up to there,
-/// the pool keeps the size that it has on a full node, so that large values stay readable.
-///
-/// Idle connections and idempotency keys have no copies, so they do not raise the other half above
-/// that of a full node. Those from before the records grew would otherwise end up with the whole
-/// pool.
+/// Two corrections apply:
+/// - Idle connections and idempotency keys cause no copies. Once the account is larger than that of
+///   a full node, it therefore also gets half of what they hold. Otherwise, those that date from
+///   before the records grew would end up with the whole pool.
+/// - Gaps between records may take half of the headroom for good (rules::memory_room()). Down to
+///   there, the pool keeps the size that it has on a full node, so that large values stay readable.
 void memory_account::fit_to(std::uint64_t free_bytes) {
   const std::uint64_t shares = guaranteed_use_count * guaranteed_;
-  auto half = free_bytes / 2;
-  const auto surplus = half - std::min(half, rules::memory_headroom(node_limit_) / 2);
-  half += std::min<std::uint64_t>(
+  auto account_bytes = free_bytes / 2;
+
+  // The first correction.
+  const auto account_of_full_node = rules::memory_headroom(node_limit_) / 2;
+  const auto surplus = account_bytes - std::min(account_bytes, account_of_full_node);
+  account_bytes += std::min<std::uint64_t>(
       (held(memory_use::connections) + held(memory_use::idempotency_keys)) / 2, surplus);
 
-  // The pool is what the guaranteed shares leave, but it does not fall below their size while the
-  // account has that much.
-  pool_ = static_cast<std::int64_t>(half > 2 * shares ? half - shares : std::min(half, shares));
+  // The pool is what the guaranteed shares leave. On a full node, it is as large as the shares. By
+  // the second correction, it stays that large for as long as the account has that much.
+  pool_ = static_cast<std::int64_t>(account_bytes > 2 * shares ? account_bytes - shares
+                                                               : std::min(account_bytes, shares));
 }
 
 std::size_t memory_account::size() const {
@@ -95,7 +107,8 @@ std::size_t memory_account::left_for(memory_use use) const {
   return guaranteed_ + static_cast<std::size_t>(std::max<std::int64_t>(pool_ - by_others, 0));
 }
 
-/// The buffers keep half of the pool of a full node.
+/// The keys may take the whole pool, except for a part that stays with the buffers. That part is
+/// half of the pool of a full node.
 std::size_t memory_account::key_share() const {
   const auto pool = static_cast<std::size_t>(pool_.load());
   const auto for_buffers = std::min(pool, guaranteed_use_count * guaranteed_ / 2);
@@ -112,14 +125,17 @@ std::size_t memory_account::total_held() const {
   return static_cast<std::size_t>(sum);
 }
 
-/// Each change of `borrowed_` follows from one atomic step of `held_`, so the changes of several
-/// threads add up in any order.
+/// Records that `use` holds `bytes` more, or fewer if the number is negative.
+///
+/// Needs no lock: each change of `borrowed_` follows from one atomic step of `held_`, so the
+/// changes of several threads add up in any order.
 void memory_account::add(memory_use use, std::int64_t bytes) {
   const auto before = held_[static_cast<std::size_t>(use)].fetch_add(bytes);
   const auto loan = borrowed_part(use, before + bytes) - borrowed_part(use, before);
   if (loan != 0) borrowed_ += loan;
 }
 
+/// Returns how much `use` borrows from the pool if it holds `bytes`.
 std::int64_t memory_account::borrowed_part(memory_use use, std::int64_t bytes) const {
   // The keys have no guaranteed share.
   if (use == memory_use::idempotency_keys) return bytes;
@@ -158,7 +174,10 @@ std::size_t memory_claim::limit() const {
 /// cache of log entries (partition_limits()).
 std::uint64_t rules::memory_limit_min(std::size_t replicas) {
   constexpr std::uint64_t idle_node_bytes = 25u << 20;
-  constexpr std::uint64_t replica_bytes = (36u << 10) + (256u << 10) + replica_share_bytes;
+  constexpr std::uint64_t idle_replica_bytes = 36u << 10;
+  constexpr std::uint64_t entry_cache_bytes_min = 256u << 10;
+  constexpr std::uint64_t replica_bytes =
+      idle_replica_bytes + entry_cache_bytes_min + replica_share_bytes;
 
   // The headroom depends on the limit, so the limit is found by steps of one mebibyte.
   auto limit = idle_node_bytes;

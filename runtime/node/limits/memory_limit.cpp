@@ -1,3 +1,13 @@
+// The class limits three things, in the order of this file:
+//
+// - Records. A write needs *room* on each of its replicas: the bytes that are left below the limit
+//   minus the headroom. See find_shortage().
+// - Idempotency *keys*, which replicas keep so that a retry does not run twice. They have a share
+//   of the memory, of which one user may not take all. See find_full_key_share().
+// - Replies that wait for a commit or for the network. See reply_room().
+//
+// Measuring the memory is costly, so the decisions use the latest `sample_`.
+
 #include "runtime/node/limits/memory_limit.hpp"
 
 #include <algorithm>
@@ -13,8 +23,10 @@ constexpr std::uint64_t measure_interval_bytes = 256u << 10;
 constexpr std::uint64_t write_overhead_bytes = 128;
 /// The number of copies of a write that exist while the write is replicated.
 constexpr std::uint64_t copies_per_write = 4;
-/// The largest replies that fit once the waiting replies have reached their bound, and twice that.
+/// The largest reply that always fits, while the waiting replies exceed their limit by less than
+/// their bound. Such a reply is also too small to be tracked.
 constexpr std::size_t small_reply_bytes = 16u << 10;
+/// The largest reply that always fits beyond that point.
 constexpr std::size_t tiny_reply_bytes = 512;
 /// Bounds the sizes that a peer reports, so that sums of sizes cannot overflow.
 constexpr std::int64_t reported_bytes_max = std::int64_t{1} << 60;
@@ -54,7 +66,9 @@ std::int64_t memory_room(const memory_sample& sample) {
 std::uint64_t usable_key_bytes(const memory_report& node, bool is_delete) {
   if (is_delete) return node.key_share;
   const auto room = static_cast<std::uint64_t>(std::max<std::int64_t>(node.room, 0));
-  // Even a node that is full of records accepts overwrites.
+
+  // The keys may take half of what they and the room make up together. A node that is full of
+  // records has no room, but accepts overwrites, and so needs a minimum for their keys.
   const auto half = std::max(node.keys / 2 + room / 2, memory_headroom(node.limit) / 16);
   return std::min(node.key_share - node.key_share / 16, half);
 }
@@ -86,6 +100,7 @@ memory_limit::memory_limit(std::string node, std::shared_ptr<memory_probe> probe
       sample_(probe_->sample()),
       status_{sample_} {}
 
+/// Samples the memory of the process, and fits the account of the buffers to the result.
 void memory_limit::measure() {
   unmeasured_bytes_ = 0;
   sample_ = probe_->sample();
@@ -94,19 +109,25 @@ void memory_limit::measure() {
   const auto is_scarce = sample_.resident + rules::memory_headroom(sample_.limit) >= sample_.limit;
   probe_->set_scarce(is_scarce);
   if (is_scarce) sample_ = probe_->sample();
-  // Whatever is resident and has no claim shrinks the account, just as the records do.
+
+  // The buffers may use what the records leave. Other resident memory that no buffer has claimed
+  // is just as unavailable to them, so it counts like the records.
   const auto claimed = std::min<std::uint64_t>(account_->total_held(), sample_.resident);
   const auto unclaimed = std::max(sample_.resident - claimed, sample_.records);
   account_->fit_to(sample_.limit - std::min(sample_.limit, unclaimed));
 }
 
-/// The limits of machines of the same type differ slightly.
+/// Returns true if the peer has less memory than this node. The limits of machines of the same type
+/// differ slightly, so a difference of up to a 32nd does not count.
 bool memory_limit::is_smaller(const peer_memory& other) const {
   return other.reported.limit < sample_.limit - sample_.limit / 32;
 }
 
-/// A peer's room shrinks only when the peer applies the writes, which may be much later. For a
-/// smaller peer, this node's records therefore also have to fit into the peer's memory.
+/// Returns the room that this node assumes for a peer.
+///
+/// A peer's reported room shrinks only when the peer applies the writes, which may be much later.
+/// A peer of the same size is protected by this node's own limit. For a smaller peer, the result is
+/// at most the room that it would have with this node's records. That also holds while it is down.
 std::int64_t memory_limit::room_of(const peer_memory& other) const {
   const auto& reported = other.reported;
   const auto own_room = other.is_up ? reported.room : reported_bytes_max;
@@ -145,6 +166,8 @@ std::optional<std::string> memory_limit::find_full_key_share(const key_request& 
   const auto own = report();
   if (!has_room(own.keys, own)) return node_;
   for (const auto& other : peers_) {
+    // Assume the keys that a running peer has reported. Assume this node's keys for a smaller peer,
+    // if they are more.
     const auto keys =
         std::max(other.is_up ? other.reported.keys : 0, is_smaller(other) ? own.keys : 0);
     if (!has_room(keys, other.reported) && key.is_replica(other.id)) return other.name;
@@ -180,15 +203,20 @@ std::string memory_limit::poll() {
 }
 
 memory_report memory_limit::report() const {
-  return {sample_.limit, room(), sample_.records, account_->held(memory_use::idempotency_keys),
-          account_->key_share()};
+  return {.limit = sample_.limit,
+          .room = room(),
+          .records = sample_.records,
+          .keys = account_->held(memory_use::idempotency_keys),
+          .key_share = account_->key_share()};
 }
 
 memory_report memory_limit::report_for_peers(std::int64_t now_ms) const {
   const auto& keys = account_->keys();
   auto own = report();
-  // A follower that applies no entries never removes its keys, and would stop keyed writes for
-  // ever. It adds none either, so its leader may ignore it like a follower that is down.
+
+  // Leave out the keys of stalled replicas. A follower that applies no entries never removes its
+  // keys, so their report would stop the leader's keyed writes for ever. Such a follower adds no
+  // keys either, so the leader may ignore it like a follower that is down.
   own.keys -= std::min<std::uint64_t>(own.keys, keys.stalled_bytes(now_ms));
   own.largest_key_user = keys.largest_user();
   own.largest_user_keys =
@@ -256,7 +284,8 @@ std::size_t memory_limit::reply_room(std::uint32_t user, std::size_t batch_bytes
   const auto bytes_max = reply_memory_.limit();
   const auto bound = reply_memory_.bound();
 
-  // Recount the waiting replies only if the result could matter.
+  // Memory is ample if the account does not hold the replies below their bound. Looking for
+  // delivered replies takes time, so it happens only if memory is not ample, or the limit is near.
   const bool is_ample = bytes_max == bound;
   if (!is_ample || reply_memory_.bytes() + batch_bytes >= bytes_max) release_delivered_replies();
   const auto held = reply_memory_.bytes() + batch_bytes;
@@ -273,6 +302,7 @@ void memory_limit::use_reply_reserve(std::uint32_t user, std::size_t bytes) {
   if (bytes > small_reply_bytes) reply_reserve_.add(user, bytes, next_reply_ticket_);
 }
 
+/// Stops counting the tracked replies that have reached their receiver.
 void memory_limit::release_delivered_replies() {
   std::erase_if(replies_, [this](const auto& tracked) {
     const auto& [each, ticket] = tracked;

@@ -1,3 +1,10 @@
+// The first half of this file reads the journal's files, and the second half is the writer.
+//
+// The writer appends to the *current* file. When that is large enough, or after a failed write, it
+// *rolls*: the file is *sealed*, which means that it never grows again, and a new file begins. A
+// roll also *drops* the oldest files if the journal is too large. Their losses are then only
+// counted, in the header of the new file.
+
 #include "runtime/node/loss_journal/loss_files.hpp"
 
 #include "runtime/core/bytes.hpp"
@@ -37,8 +44,8 @@ constexpr std::size_t loss_record_checksum_offset = 8;
 
 struct loss_file_header {
   std::uint64_t number = 0;
-  std::uint64_t first = 1;
-  std::uint64_t dropped = 0;
+  std::uint64_t first = 1;    ///< The files with lower numbers are dropped.
+  std::uint64_t dropped = 0;  ///< The number of losses in those files.
 };
 
 std::string_view suffix_of(loss_file_kind kind) {
@@ -82,6 +89,7 @@ struct loss_file {
   bool is_copied = false;
 };
 
+/// Reads a whole file, and checks its header against the `number` in the file's name.
 result<loss_file> read_file(disk& storage, const std::string& path, std::uint64_t number) {
   auto opened = storage.open(path, open_mode::read);
   if (!opened) return opened.error();
@@ -261,6 +269,7 @@ status loss_writer::drop_oldest() {
   return done{};
 }
 
+/// Seals the current file, drops the oldest files if necessary, and starts a new file.
 status loss_writer::roll_file() {
   if (auto scanned = scan_directory(); !scanned) return scanned;
 
@@ -302,9 +311,12 @@ status loss_writer::roll_file() {
 
 status loss_writer::append(std::span<const std::string> entries) {
   if (entries.empty()) return done{};
+
+  // A file takes about a quarter of the bound, and drop_oldest() keeps up to half of it.
   if (!current_ || end_offset_ > bytes_max_ / 4)
     if (auto rolled = roll_file(); !rolled) return rolled;
   auto written = write(entries);
+
   // After a failed write, switch to a new file. Records must never follow data that may be torn or
   // only partly synced.
   if (!written) {
@@ -319,6 +331,7 @@ status loss_writer::append(std::span<const std::string> entries) {
   return written;
 }
 
+/// Appends `entries` to the current file as records, and syncs the file.
 status loss_writer::write(std::span<const std::string> entries) {
   std::string bytes;
   for (const auto& entry : entries) {

@@ -1,3 +1,14 @@
+// The journal runs in its *owner*, the actor that has called attach(). Three activities go on in
+// the background:
+//
+// 1. add() appends new losses, and complete_appends() marks them as durable.
+// 2. write_updates() appends the changes of state, for example when a write turns out not to be
+//    lost.
+// 3. poll_replays() reads what the replaying process has stored.
+//
+// Their callbacks reach the journal through an *attachment*. A new owner gets a new attachment, and
+// the old one is cleared, so that a callback for the previous owner does nothing.
+
 #include "runtime/node/loss_journal/loss_journal.hpp"
 
 #include "runtime/core/backoff.hpp"
@@ -66,6 +77,8 @@ void loss_journal::attach(caf::actor owner, changed_callback on_changed) {
   schedule_replay_poll();
 }
 
+/// Appends the entries of `item` to the files, off the event loop. Then runs `callback` in the
+/// owner, unless the journal has got another owner or has been destroyed meanwhile.
 void loss_journal::submit(std::shared_ptr<append_work> item,
                           std::function<void(loss_journal&)> callback) {
   executor_->run(
@@ -141,6 +154,7 @@ bool loss_journal::track(const loss& record, bool durable) {
   return true;
 }
 
+/// Counts a loss that has become lost (`lost` is true), or stops counting one that no longer is.
 void loss_journal::update_counts(const loss_key& key, const tracked_loss& tracked, bool lost) {
   const auto adjust = [lost](std::size_t& number) {
     if (lost)
@@ -226,6 +240,7 @@ void loss_journal::reevaluate(
   if (lost_count_ != lost_before) publish_updates();
 }
 
+/// Schedules poll_replays(), for as long as a replay could still change the state of some loss.
 void loss_journal::schedule_replay_poll() {
   const auto is_open = [](const auto& each) {
     return is_lost(each.second.state) || each.second.state == loss_state::REPLAYING;
@@ -237,6 +252,7 @@ void loss_journal::schedule_replay_poll() {
                 }});
 }
 
+/// Reads the outcomes that the replaying process has stored, off the event loop, and applies them.
 void loss_journal::poll_replays() {
   const auto updates = std::make_shared<std::vector<loss_update>>();
   executor_->run(

@@ -35,8 +35,9 @@ node_settings::node_settings(cluster_config started, understudy::repair repair,
       move_rate_(started_.moves.bytes_per_second),
       current_(
           std::make_shared<const snapshot>(snapshot{{started_.shared_settings}, {}, started_})) {
-  // Until the node has a view, its own file decides who may run `init`. That file may be old, but
-  // the node serves no data meanwhile, and follow() cancels the requests whose rights have ended.
+  // Until the node has a view, its own users file decides who may run `init`. That file may be old,
+  // but the node serves no data meanwhile, and follow() cancels the requests whose rights have
+  // ended. A node with a stored view ignores the file's users, and waits for the cluster's.
   auto own = user_table::parse(started_.file_users, started_.users, anonymous_role_of(started_));
   if (own && (started_.users.empty() || !started_.has_stored_settings))
     users_->replace(std::move(*own));
@@ -75,6 +76,8 @@ void node_settings::follow(const cluster_view& view) {
   current_ = std::make_shared<const snapshot>(std::move(next));
 }
 
+/// Derives the rest of `next` from its settings text, and applies the rates that may change while
+/// the node runs.
 void node_settings::adopt_settings(snapshot& next) {
   // The cluster may not have committed a service yet that this node is the first to run.
   const auto text = with_removed_services(next.settings.text, started_.shared_settings);

@@ -1,3 +1,9 @@
+// A node of an existing cluster may have no complete file. received_config() therefore assembles
+// one in memory, from the shared settings of the view and a `[[node]]` table with the node's own
+// settings. The reader for ordinary files then parses and validates that table, so both kinds of
+// node obey the same rules. without_position() rewrites its errors, which would otherwise name a
+// line of a file that does not exist.
+
 #include "runtime/node/settings/received_config.hpp"
 
 #include "runtime/config_file/common_tables.hpp"
@@ -15,6 +21,7 @@ namespace understudy {
 
 namespace {
 
+/// Stands for the file name in errors. Never destroyed, because a node may outlive main().
 const auto& received_file = *new std::string{"the cluster's settings"};
 
 /// Returns the node's `[[node]]` table. The command line gives all values as text, whereas the
@@ -139,7 +146,10 @@ static result<cluster_config> config_with_settings(const std::string& settings,
     auto table = toml::parse(settings);
     table.insert_or_assign("node", toml::array{own_node_table(own)});
     if (const auto known = check_has_services(table, schema); !known) return known.error();
-    auto any_table = schema;  // Another version of the program may have further tables.
+
+    // Another version of the program may have further tables, services and singletons. Allow the
+    // tables, and remove the others.
+    auto any_table = schema;
     for (const auto& [name, value] : table) any_table.tables.emplace_back(name.str());
     any_table.read_tables = nullptr;  // Called below, once `file_settings` are the node's own.
     keep_only_tables(table, "service", schema.services);
@@ -192,6 +202,7 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
 }
 
 result<cluster_config> config_for_command(const cluster_view& view, const config_schema& schema) {
+  // A command is no node, but the reader needs one. Give it a stand-in.
   return received_config(
       view,
       {"command-line", {{"address", "127.0.0.1:1"}, {"data", "unused"}, {"interface", "unused"}}},

@@ -1,3 +1,8 @@
+// The first half of this file describes a program: layout_collector walks the Cap'n Proto schema of
+// each stored type, and turns it into *layouts*. A layout lists the fields of one struct, enum or
+// list by their ordinals, and refers to nested types by their index in the program's list. The
+// second half encodes and decodes a catalog.
+
 #include "runtime/node/settings/schema_catalog.hpp"
 
 #include <understudy/service.hpp>
@@ -20,13 +25,15 @@ namespace understudy {
 
 namespace {
 
+/// Returns the name under which the catalog compares `type`. A nested layout has the details.
 std::string catalog_type_name(capnp::Type type) {
   // In the order of capnp::schema::Type::Which.
   constexpr std::array names{"Void",    "Bool",    "Int8",      "Int16",     "Int32",
                              "Int64",   "UInt8",   "UInt16",    "UInt32",    "UInt64",
                              "Float32", "Float64", "Text",      "Data",      "List",
                              "enum",    "struct",  "interface", "AnyPointer"};
-  // A list of structs cannot replace a list of bits.
+  // Cap'n Proto lets a list of structs replace any other list, except a list of bits. That list
+  // therefore has a name of its own.
   if (type.isList() && type.asList().getElementType().isBool()) return "List(Bool)";
   return names.at(type.which());
 }
@@ -76,6 +83,8 @@ class layout_collector {
       for (const auto each : type.asEnum().getEnumerants())
         layout.fields[each.getOrdinal()] = {each.getProto().getName()};
     } else {
+      // Any other list is described like a struct with one unnamed field. That allows the change
+      // from a list of T to a list of structs that begin with a T.
       layout.fields[0] = field_of("", type.asList().getElementType());
       layout.name = layout.fields[0].type;
     }
@@ -96,6 +105,9 @@ class layout_collector {
     for (const auto each : group.getFields()) {
       const auto proto = each.getProto();
       const auto name = prefix + proto.getName().cStr();
+
+      // Record which case of a union selects the field. The first case has the tag 0, and counts as
+      // no union, because Cap'n Proto lets a field become the first member of a new union.
       auto union_case = outer_case;
       if (const auto tag = proto.getDiscriminantValue();
           tag != 0 && tag != capnp::schema::Field::NO_DISCRIMINANT)
@@ -117,6 +129,7 @@ class layout_collector {
   std::vector<capnp::Type> known_;  ///< The type of each layout.
 };
 
+/// Adds the type of each kind of record that the service `from` stores.
 void collect_records(layout_collector& layouts, const service& from) {
   auto kinds = from.kinds().all();
   // Skip the runtime's own records, and a kind that the program neither names nor uses.
@@ -133,6 +146,7 @@ void collect_records(layout_collector& layouts, const service& from) {
       layouts.add({from.name(), fmt::format("the state of \"{}\"", each.name)}, each.type);
 }
 
+/// Adds the table rows, the messages and the replies of an entity type or an effect.
 void collect_receiver(layout_collector& layouts, const std::string& service_name,
                       const detail::receiver_info& from) {
   for (const auto& each : from.tables)

@@ -1,3 +1,14 @@
+// The comparison is built from the bottom up:
+//
+// 1. field_change() and number_change() compare one field. Its *ordinal* is the number after the
+//    `@`.
+// 2. compare_layouts() compares one stored type, with all its nested types.
+// 3. compare_with_catalog() compares a program with each version in the catalog.
+//
+// The catalog *lists* a version if it has an entry with that version's fingerprint. An entry whose
+// fingerprint is 0 lists no version, and only keeps the types to which stored data may still
+// conform.
+
 #include "runtime/node/settings/schema_rules.hpp"
 
 #include <fmt/format.h>
@@ -16,8 +27,8 @@ constexpr std::size_t listed_changes_max = 5;
 
 /// How the program's version of one stored type differs from a version in the catalog.
 struct type_difference {
-  std::string change = {};  ///< The first incompatible change, or empty.
-  bool lacks_fields = false;
+  std::string change = {};    ///< The first incompatible change, or empty.
+  bool lacks_fields = false;  ///< True if the catalog's version has fields that the program lacks.
 };
 
 std::string display_type(const program_schemas& program, const field_layout& field) {
@@ -74,7 +85,8 @@ std::optional<std::uint16_t> former_ordinal(const type_layout& before, const typ
 }
 
 /// Returns true if `later` has retired the field `from` of `earlier` under a new name, and has
-/// given the old name to a new field `to` of another type.
+/// given the old name to a new field `to` of another type. That is the proper way to change a type:
+/// `id @0 :Int32` becomes `oldId @0 :Int32` and `id @1 :Text`.
 bool is_replacement(const type_layout& earlier, const type_layout& later, std::uint16_t from,
                     std::uint16_t to) {
   if (earlier.fields.contains(to) || !later.fields.contains(from)) return false;
@@ -83,9 +95,11 @@ bool is_replacement(const type_layout& earlier, const type_layout& later, std::u
   return retired.type != successor.type || retired.layout != successor.layout;
 }
 
-/// Returns true if `after` goes back to the time before a replacement. By its layout, that step
-/// looks like deleting the field `to` and renumbering the field `from`. Only the retired name tells
-/// them apart: `oldId` was `id`, but `debt` never was `credit`.
+/// Returns true if `after` goes back to the time before a replacement, as in a rollback.
+///
+/// By the layouts alone, that step looks like the mistake of deleting the field `to` and
+/// renumbering the field `from`. The name of the field `to` tells the two apart, because a retired
+/// name contains the original one: `oldId` was `id`, but `debt` never was `credit`.
 bool undoes_replacement(const type_layout& before, const type_layout& after, std::uint16_t from,
                         std::uint16_t to) {
   if (!is_replacement(after, before, to, from)) return false;
@@ -98,9 +112,11 @@ bool undoes_replacement(const type_layout& before, const type_layout& after, std
   return lowercase_name(before).find(lowercase_name(after)) != std::string::npos;
 }
 
-/// Describes how the name at `ordinal` of `after` has changed its number, or returns "". Ordinals
-/// have no gaps, so whoever inserts or deletes a member is led to renumber the rest. Between
-/// members of one type, only the names reveal that.
+/// Describes how the name at `ordinal` of `after` has changed its number, or returns "".
+///
+/// Ordinals must have no gaps, so whoever inserts or deletes a field is tempted to renumber the
+/// rest. Stored values would then be read as other fields. If those have the same type, the layout
+/// stays the same, and only the names reveal the mistake.
 std::string number_change(const type_layout& before, const type_layout& after,
                           std::uint16_t ordinal) {
   const auto former = former_ordinal(before, after, ordinal);
@@ -211,6 +227,8 @@ status require_acceptance(const std::map<std::string, std::string>& changes,
                                                    wording.problem, list, wording.remedy, id)};
 }
 
+/// Compares the program `own` with the encoded catalog `bytes`. Fails if they are incompatible,
+/// unless `accepted` names the changes.
 result<catalog_comparison> compare_with_catalog(std::string_view bytes, const program_schemas& own,
                                                 std::string_view accepted,
                                                 const refusal_wording& wording) {
@@ -220,7 +238,7 @@ result<catalog_comparison> compare_with_catalog(std::string_view bytes, const pr
   // A listed version has been compared with all others before.
   if (own.fingerprint != 0 &&
       std::ranges::count(*catalog, own.fingerprint, &program_schemas::fingerprint) > 0)
-    return catalog_comparison{{}, true};
+    return catalog_comparison{.remaining = {}, .is_covered = true};
 
   // Compare the names and the types with those of each earlier version.
   stored_names known;
@@ -301,7 +319,9 @@ result<std::string> add_schemas(std::string_view catalog, const program_schemas&
 result<std::string> add_versions(std::string_view catalog,
                                  const std::vector<program_schemas>& versions,
                                  std::string_view accepted) {
-  // Add the pending versions. A listed one discards those before it.
+  // Add the versions that have run before the last one, in order. If the catalog lists one of them
+  // already, those before it are superseded, so the result starts over. One that is incompatible is
+  // skipped.
   std::string next{catalog};
   for (std::size_t i = 0; i + 1 < versions.size(); ++i) {
     if (const auto is_listed = check_schemas(catalog, versions[i]); is_listed && *is_listed)
@@ -312,9 +332,12 @@ result<std::string> add_versions(std::string_view catalog,
   const auto& own = versions.back();
   auto complete = add_schemas(next, own, accepted);
   if (complete) return complete;
+
+  // The last version is refused, and the error ends with the id that would accept the changes. But
+  // `run` also checks the program against the catalog alone. If that check passes only thanks to
+  // `accepted`, the operator must keep that id too, so the error lists both.
   const bool needs_given_id = !check_schemas(catalog, own) && check_schemas(catalog, own, accepted);
   if (!needs_given_id) return complete;
-  // `run` first checks the catalog alone, so the operator must also keep the id for that check.
   return failure{complete.error().code, fmt::format("{},{}", complete.error().text, accepted)};
 }
 

@@ -18,7 +18,8 @@ user_table users_or_none(const std::string& text) {
   return parsed ? std::move(*parsed) : user_table{};
 }
 
-/// Also escapes the separators, or the prefix "a,remove:bob" would read as two changes.
+/// Escapes a value for an audit line. Also escapes the separators, or the prefix "a,remove:bob"
+/// would read as two changes.
 std::string escape_value(const std::string& value) {
   std::string text;
   for (const char c : escape_key(value)) {

@@ -1,3 +1,11 @@
+// The first half of this file collects the names of a program, and the second half compares them
+// with those of an earlier version. There, `own` stands for the names of the program that is to
+// run, `before` for the earlier use of a name, and `after` for its use in `own`.
+//
+// An *owner* is an entity type, an effect or a kind of record. Its *parts* are its tables, handlers
+// and steps. A record that merges field by field stores each annotated field in a *cell* of its
+// own.
+
 #include "runtime/node/settings/stored_names.hpp"
 
 #include <understudy/service.hpp>
@@ -21,7 +29,8 @@ using name_part = catalog_name::kind;
 
 // -- The names of a program
 
-/// Samples the function of service::partition_by(), because its code cannot be compared.
+/// Returns what the function of service::partition_by() makes of two sample keys. Its code cannot
+/// be compared between versions, but its results can. The first key has all usual separators.
 std::vector<std::string> sample_partition_keys(const service& from) {
   const auto function = detail::service_access::partition_key(from);
   std::vector<std::string> results;
@@ -71,7 +80,8 @@ void add_merged_fields(stored_names& names, const std::string& service_name,
       names[{service_name, name_part::merge_annotation, from.name, name + " on " + place}] = {
           from.display_name()};
 
-      // Any other annotation gives the field a cell of its own. A map also has merged entries.
+      // The annotations other than `expires` give the field a cell of its own, which is found by
+      // the field's position. The fields in the entries of a map may have annotations too.
       if (annotation.getId() == crdt::annotation_expires) continue;
       use.values = {suffix.empty() ? std::to_string(field.getIndex()) : "entry"};
       if (annotation.getId() == crdt::annotation_map && suffix.empty())
@@ -82,6 +92,7 @@ void add_merged_fields(stored_names& names, const std::string& service_name,
   }
 }
 
+/// Adds a kind of record, with the way in which its fields merge.
 void add_kind_names(stored_names& names, const std::string& service_name,
                     const record_kinds::kind& from) {
   names[{service_name, name_part::owner, from.name}] = {from.display_name()};
@@ -91,7 +102,9 @@ void add_kind_names(stored_names& names, const std::string& service_name,
       merged[{service_name, name_part::merge_annotation, from.name, "$Merge.fields"}] = {
           from.display_name()};
   add_merged_fields(merged, service_name, from, from.type, "");
-  // A type without annotations may gain some, because the earlier version refuses to read cells.
+
+  // Record the fields only if the type has merge annotations. A type without any may gain some
+  // later: the earlier version then refuses to read the cells, and so cannot misread them.
   if (std::ranges::any_of(
           merged, [](const auto& each) { return each.first.part == name_part::merge_annotation; }))
     names.merge(merged);
@@ -109,6 +122,7 @@ std::set<std::uint64_t> types_with_read_replies(const std::vector<service>& serv
   return types;
 }
 
+/// Adds an entity type or an effect, with its tables, handlers and steps.
 void add_receiver_names(stored_names& names, const std::string& service_name,
                         const detail::receiver_info& from,
                         const std::set<std::uint64_t>& read_replies) {
@@ -260,7 +274,8 @@ stored_names describe_stored_names(const std::vector<service>& services) {
   stored_names names;
   const auto read_replies = types_with_read_replies(services);
   for (const auto& each : services) {
-    names[{each.name()}] = {"", sample_partition_keys(each), !each.kinds().all().empty()};
+    names[{each.name()}] = {.values = sample_partition_keys(each),
+                            .is_stored = !each.kinds().all().empty()};
     for (const auto& kind : each.kinds().all()) {
       const bool is_built_in =
           kind.name == entities::hidden_kind || kind.name == entities::ordered_kind;
@@ -282,7 +297,10 @@ std::vector<std::string> supersede_names(stored_names& earlier, const stored_nam
     std::string change;
     bool remains = true;
 
-    // Either the program still has the name, or it has only the name's owner, or it has neither.
+    // There are three cases. `remains` says whether the earlier version's entry is still needed.
+    // - The program has the name. Its own entry takes over, unless it stores nothing under it.
+    // - It has only the name's owner, and so has lost a part, such as a table.
+    // - It lacks the owner too.
     if (const auto after = own.find(key); after != own.end()) {
       change = describe_changed_values(key, before, after->second, own);
       remains = !after->second.is_stored;  // The earlier version's messages may still be pending.

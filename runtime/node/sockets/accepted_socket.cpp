@@ -1,3 +1,13 @@
+// A socket goes through four states, and abort() leads from any of them to the last:
+//
+//   open        The user reads and writes.
+//   flushing    The user has called close(). The queue is still being sent.
+//   lingering   All output is sent. Input is discarded until the client closes its side.
+//   closed      The stream is released.
+//
+// The *user* is the protocol code that owns the socket, and the *client* is the remote end. While
+// the socket waits for its client, the server calls count_second(), which enforces the timeouts.
+
 #include "runtime/node/sockets/accepted_socket.hpp"
 
 #include "runtime/node/sockets/socket_server.hpp"
@@ -44,7 +54,7 @@ void accepted_socket::check_again() {
   // Forget the input, so that on_ready() reports it as new.
   is_readable_ = false;
   server_.after({}, [self = shared_from_this()] {
-    if (!self->is_closed()) self->on_ready(true);
+    if (!self->is_closed()) self->on_ready(/*has_input=*/true);
   });
 }
 
@@ -62,7 +72,7 @@ std::string_view accepted_socket::read(std::size_t bytes_max) {
 // -- Writing
 
 void accepted_socket::write(std::string_view bytes) {
-  if (const auto rest = send_directly(bytes); !rest.empty()) enqueue(std::string{rest}, 0);
+  if (const auto rest = send_directly(bytes); !rest.empty()) enqueue(std::string{rest}, /*sent=*/0);
 }
 
 void accepted_socket::write_and_clear(std::string& bytes) {
@@ -78,7 +88,7 @@ void accepted_socket::write_and_clear(std::string& bytes) {
   if (bytes.capacity() > queue_piece_bytes) bytes.shrink_to_fit();
 }
 
-/// Returns the bytes that must wait in the queue.
+/// Writes as much of `bytes` as the stream accepts. Returns the rest, which must wait in the queue.
 std::string_view accepted_socket::send_directly(std::string_view bytes) {
   if (!is_open() || is_output_broken_) return {};
   // New bytes must not overtake those in the queue.
@@ -88,7 +98,8 @@ std::string_view accepted_socket::send_directly(std::string_view bytes) {
   return {};
 }
 
-/// `sent` can be positive only while the queue is empty.
+/// Queues `bytes`, of which the first `sent` have been written already. `sent` can be positive only
+/// while the queue is empty.
 void accepted_socket::enqueue(std::string bytes, std::size_t sent) {
   unsent_bytes_ += bytes.size() - sent;
   queue_offset_ += sent;
@@ -132,6 +143,7 @@ void accepted_socket::flush_queue() {
   server_.account(*this);
 }
 
+/// Discards the queue and all later output, because a write has failed.
 void accepted_socket::break_output() {
   is_output_broken_ = true;
   queue_.clear();
@@ -154,11 +166,16 @@ void accepted_socket::close(bool lingers) {
   if (is_closed()) return;
   lingers_ = lingers;
   if (is_open()) state_ = state::flushing;
-  check_again();  // Reading here would overwrite the bytes that the caller may still be parsing.
+  // Leave pending input to a later task. Reading it here would overwrite the bytes that the caller
+  // may still be parsing.
+  check_again();
   continue_closing();
 }
 
-/// Discards input, because many clients write all their requests before they read a reply.
+/// Takes a closing socket as far as it can go: from `flushing` to `lingering` to `closed`.
+///
+/// Discards input meanwhile. Many clients write all their requests before they read a reply, and
+/// would never read the queued output if their writes blocked.
 void accepted_socket::continue_closing() {
   if (is_closed()) return;
   if (is_readable_) {
@@ -187,6 +204,7 @@ void accepted_socket::abort(const std::string& reason) {
   release();
 }
 
+/// Closes the socket, removes it from its server, and tells the user.
 void accepted_socket::release() {
   const auto self = shared_from_this();
   discard();
@@ -199,6 +217,7 @@ void accepted_socket::release() {
   });
 }
 
+/// Closes the socket without telling anybody.
 void accepted_socket::discard() {
   state_ = state::closed;
   stream_.reset();
@@ -209,14 +228,16 @@ void accepted_socket::discard() {
 
 // -- Timeouts
 
-/// The client gets at least a full second before it counts as stalled.
+/// Has the server call count_second() from now on. The first tick may come at any moment, so it
+/// counts as progress, and the client gets at least a full second.
 void accepted_socket::start_timeout() {
   has_progressed_ = true;
   stalled_seconds_ = 0;
   server_.watch(*this);
 }
 
-/// Returns true if the socket still waits for its client.
+/// Runs once per second while the socket waits for its client, and ends a wait that takes too long.
+/// Returns true if the socket still waits.
 bool accepted_socket::count_second() {
   const bool has_progressed = std::exchange(has_progressed_, false);
 
@@ -232,7 +253,8 @@ bool accepted_socket::count_second() {
   else
     ++stalled_seconds_;
 
-  // A client may stall with a short queue for as long as the connection stays in use.
+  // A client that reads nothing is cut off at once if its queue is over the limit. With a shorter
+  // queue, it may stall for as long as it likes, unless either side has begun to close.
   if (stalled_seconds_ > 0 && unsent_bytes_ > server_.options_.output_bytes_max)
     abort(slow_reader_reason);
   else if (stalled_seconds_ > stalled_seconds_max && (!is_open() || has_input_ended_))

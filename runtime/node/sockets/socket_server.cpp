@@ -1,3 +1,10 @@
+// The server enforces three limits, each in a section of this file:
+//
+// - Connections. accept() *refuses* a client if its host has used up its share of them.
+// - Memory. Each socket reports its buffers through account(). If their sum exceeds the budget,
+//   enforce_memory_budget() *evicts* the clients that hold the most.
+// - Time. A socket that waits for its client is *watched*, and gets a tick once per second.
+
 #include "runtime/node/sockets/socket_server.hpp"
 
 #include "runtime/core/calls/running_work.hpp"
@@ -70,6 +77,7 @@ void socket_server::start(const caf::actor& owner,
 
 // -- Connections
 
+/// Admits or refuses a new connection.
 void socket_server::accept(std::unique_ptr<byte_stream> stream) {
   // Unless the protocol has a rule of its own, each host gets a share of the connections.
   user_shares::ticket share;
@@ -94,6 +102,7 @@ void socket_server::accept(std::unique_ptr<byte_stream> stream) {
   on_accepted_(socket);
 }
 
+/// Tells a client that the server is full, as far as the stream accepts the text at once.
 void socket_server::refuse(byte_stream& stream) {
   refusals_.add();
   log(stream.peer, "clients_max", "too many connections; raise ulimit -n or memory_max");
@@ -148,6 +157,9 @@ void socket_server::account(accepted_socket& socket) {
   replace(idle_memory_, socket.claimed_.idle, socket.awaits_login_ ? 0 : idle);
   replace(buffer_memory_, socket.claimed_.buffers, socket.awaits_login_ ? 0 : buffers);
   replace(login_memory_, socket.claimed_.login, socket.awaits_login_ ? idle + buffers : 0);
+
+  // Buffers that have grown may exceed the budget. A protocol with a rule of its own for evictions
+  // enforces the budget itself, at a point where that is safe for it.
   if (!grows) return;
   schedule_tick();
   if (!rules.evict) enforce_memory_budget();
@@ -184,6 +196,8 @@ void socket_server::watch(const accepted_socket& socket) {
   schedule_tick();
 }
 
+/// Schedules the next check of the stalled sockets and of the budget. The ticks stop while no
+/// socket is watched or has a buffer.
 void socket_server::schedule_tick() {
   if (std::exchange(is_tick_scheduled_, true)) return;
   after(std::chrono::seconds{1}, [this] {
@@ -199,6 +213,7 @@ void socket_server::schedule_tick() {
   });
 }
 
+/// Runs `work` in the owner after `delay`, unless the server has been destroyed by then.
 void socket_server::after(duration delay, std::function<void()> work) {
   node_->ports.clock->after(delay, caf::actor_cast<caf::actor>(owner_),
                             task{[alive = std::weak_ptr{lifetime_}, work = std::move(work)] {

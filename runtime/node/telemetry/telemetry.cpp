@@ -1,3 +1,10 @@
+// A *series* counts the requests of one type to one service. Each series adds to the statistics of
+// the *open second*, which is the current one. advance_to() closes that second, and appends an
+// immutable copy to the history, from which the dashboard draws its charts.
+//
+// An *event* is a line of the log that an operator should see. recording_sink, at the end of the
+// file, selects them.
+
 #include "runtime/node/telemetry/telemetry.hpp"
 
 #include <deque>
@@ -63,6 +70,7 @@ request_stats& request_stats::operator+=(const request_stats& other) {
 // -- The recorder
 
 struct telemetry::impl {
+  /// The requests of one type to one service.
   struct series_state {
     request_label label;
     std::array<metrics::counter, request_result_names.size()> counters = {};
@@ -70,6 +78,7 @@ struct telemetry::impl {
     request_stats earlier = {};  ///< The requests before `open_second`.
     request_stats open = {};     ///< The requests in `open_second`.
   };
+  /// The requests of one past second. Immutable, so that a reader needs only a pointer.
   struct closed_second {
     std::int64_t second = 0;
     std::vector<std::pair<std::size_t, request_stats>> stats = {};  ///< By index into `all`.
@@ -86,6 +95,8 @@ struct telemetry::impl {
     return found != services.end() ? found->second : services[std::string{service}];
   }
 
+  /// Returns the series of `type`. Beyond `series_max` series, new types share the one series
+  /// `other_type` of their service, which bounds the memory.
   request_series find_or_add(std::string_view service, std::string_view type) {
     auto& by_name = index_of(service).by_name;
     if (const auto found = by_name.find(type); found != by_name.end()) return found->second;
@@ -250,7 +261,8 @@ void telemetry::record_opening(request_series series) {
   ++impl_->all.at(series.value - 1u).open.opened;
 }
 
-/// A flow that waits for nothing ends its request within the call, which already has a latency.
+/// `latency` is 0 for a flow that has waited for nothing, and so has ended its request within the
+/// call. That call has recorded its latency already.
 void telemetry::record_late_reply(request_series series, duration latency) {
   const std::lock_guard lock{impl_->mutex};
   impl_->advance_to(impl_->wall_ms() / 1000);
@@ -298,6 +310,7 @@ bool is_audit_line_of_read(std::string_view line) {
   return line.substr(std::min(line.find(" action="), line.size())).starts_with(" action=GET ");
 }
 
+/// Passes all records on, and keeps the important ones as events for the dashboard.
 class recording_sink final : public log_sink {
  public:
   recording_sink(std::shared_ptr<log_sink> next, std::shared_ptr<telemetry> recorder)

@@ -8,7 +8,8 @@ namespace understudy::metadata {
 
 namespace {
 
-/// Returns true if the rotation satisfies the placement rules and suits the weights.
+/// Returns true if any node is as good as any other: all have the same weight and the needed
+/// priority, none is a witness, and hosts and zones impose no rule.
 bool are_interchangeable(const node_table& nodes, unsigned priority_needed) {
   for (node_index node = 0; node < nodes.size(); ++node)
     if (nodes[node].weight != nodes[0].weight || nodes[node].is_witness ||
@@ -63,7 +64,11 @@ std::size_t group_size(std::string_view name, const cluster_view::placement& gro
     if (hosts < 3) return 1;
     return hosts < 7 ? 3 : 5;
   }
-  if (group.is_lease()) return std::min<std::size_t>(hosts, 5);
+
+  // Each renewal of a lease asks all its granters, so their number is bounded.
+  constexpr std::size_t lease_granters_max = 5;
+  if (group.is_lease()) return std::min(hosts, lease_granters_max);
+
   // A replication factor of 0 means a replica on each host.
   return group.replication_factor == 0 ? hosts : group.replication_factor;
 }
@@ -97,13 +102,16 @@ std::vector<assignment> initial_assignments(const cluster_view& view, std::strin
   for (const auto& [other_name, other] : view.placements)
     if (other_name != name && !view.is_dropped(other_name))
       others.emplace_back(nodes, other_name, other);
-  const cluster_view::placement empty{
-      group.protocol, group.replication_factor, {}, std::vector<assignment>(partitions)};
+  const cluster_view::placement empty{.protocol = group.protocol,
+                                      .replication_factor = group.replication_factor,
+                                      .partitions = std::vector<assignment>(partitions)};
   group_layout layout{nodes, name, empty};
   for (std::uint32_t partition = 0; partition < partitions; ++partition)
     for (std::size_t i = 0; i < size; ++i)
       layout.apply({partition, layout.best_addition(partition, no_node)});
   settle_layout(layout, partitions);
+
+  // Convert the layout's indexes to the ids of the nodes.
   auto all = empty.partitions;
   for (std::uint32_t partition = 0; partition < partitions; ++partition)
     for (const auto node : layout.replicas(partition))

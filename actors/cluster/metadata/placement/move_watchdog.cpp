@@ -11,10 +11,12 @@ namespace understudy::metadata {
 
 namespace {
 
+/// The shortest time without progress after which a move counts as stuck.
 constexpr std::chrono::seconds stuck_after_min{15};
 /// The moves share one rate, so each may have to wait until all others have sent this much.
 constexpr std::uint64_t budget_chunk_bytes = 256u << 10;
-/// No report shows progress while a snapshot is written for the move, or is loaded.
+/// No report shows progress while a snapshot is written for the move, or is loaded. A move gets the
+/// time that its partition takes at this rate.
 constexpr std::int64_t snapshot_bytes_per_second_min = 16 << 20;
 
 std::string describe_move(const cluster_view& view, const std::string& name,
@@ -35,7 +37,8 @@ std::vector<stuck_move> move_watchdog::update(const cluster_view& view,
   for (const auto& [name, group] : view.placements) {
     if (view.are_moves_paused || group.is_lease() || view.is_dropped(name)) continue;
     for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
-      // A retiring replica may outlast its move. It reports for as long as its node runs.
+      // A former replica may still hand over its entries after its move has ended. That is watched
+      // too, but only while its node runs and reports.
       const auto is_hand_over = [&, &group_name = name](const move_report& each) {
         return each.partition == i && each.group == group_name;
       };

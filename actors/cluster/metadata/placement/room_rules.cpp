@@ -14,12 +14,12 @@ bool stores_user_data(const cluster_view& view, const std::string& name) {
          !view.is_dropped(name);
 }
 
-/// Moves the replicas of `source` within `layout` as the planner would, and adds those that do not
-/// fit to `shortage`.
+/// Moves the replicas of the node `source`, whose index is `index`, within `layout` as the planner
+/// would. Adds those that do not fit to `shortage`.
 void place_elsewhere(group_layout& layout, const cluster_view::placement& group, node_id source,
                      node_index index, room_shortage& shortage) {
   for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
-    // A move to a departing node is cancelled.
+    // Skip a replica that the node is only receiving, because the planner cancels that move.
     if (std::ranges::count(layout.replicas(i), index) == 0 ||
         std::ranges::count(group.partitions[i].joining, source) > 0)
       continue;
@@ -100,6 +100,9 @@ status check_room_for_join(const cluster_view& view, cluster_room room, node_id 
 
   // A node that cannot take even the smallest replica would be of no use.
   if (needed.replicas == 0 && smallest) needed.add(*smallest);
+
+  // The disk keeps a reserve for the largest replica. fits() would take the sum of all needed
+  // replicas for one large replica, so the largest is set here, and the sum is cleared.
   own.disk.largest_replica =
       std::max(own.disk.largest_replica, needed.replicas == 1 ? needed.size.data : 0);
   needed.size.data = 0;

@@ -22,6 +22,7 @@
 //   because it has crashed two nodes. A work_id identifies the work when crashes are counted.
 #include "runtime/entity/dispatcher.hpp"
 
+#include "runtime/core/calls/outcome.hpp"
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"

@@ -11,6 +11,7 @@
 // request.
 #include "runtime/entity/handler_runner.hpp"
 
+#include "runtime/core/calls/outcome.hpp"
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/speculation.hpp"

@@ -104,7 +104,8 @@ class leader final : public node_actor {
   /// The first step of a batch: forwards it, or hands it to the session barrier.
   void submit(const frame& request, const understudy::sender& from) {
     opened_frame opened{request};
-    const bool is_local = router_->route(request, opened.body<message::SubmitBatch>(), from, false);
+    const bool is_local = router_->route(request, opened.body<message::SubmitBatch>(), from,
+                                         /*prefers_local_read=*/false);
     if (!is_local) return;
 
     // The barrier needs an open store. execute_slice() reroutes the batch instead.
@@ -299,7 +300,7 @@ class leader final : public node_actor {
       core_->fill_status(status, {.executor = router_->executor(), .write_quorum = writes});
       if (const auto reason = waiting_reason(); !reason.empty()) status.setReason(reason);
     };
-    (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, 128);
+    (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, /*words_hint=*/128);
   }
 
   multi_writer::group group_;

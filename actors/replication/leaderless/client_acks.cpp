@@ -53,7 +53,8 @@ void client_acks::send(const understudy::address& client,
     ack.setIncarnation(incarnation_);
     ack.setDurableVector(data_of(bytes));
   };
-  const auto size_words = 8 + bytes.size() / sizeof(capnp::word);
+  constexpr std::size_t fixed_words = 8;  // An estimate for all but the vector.
+  const auto size_words = fixed_words + bytes.size() / sizeof(capnp::word);
   (void)self_.send_frame<message::WriteAck>(client, {assignment_version_}, fill, size_words);
 }
 

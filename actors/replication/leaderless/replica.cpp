@@ -140,7 +140,8 @@ class replica final : public node_actor {
         status.setReason(waiting_reason_);
       }
     };
-    (void)send_frame<message::ServiceStatus>(command.client.reply_address(), {}, fill, 128);
+    (void)send_frame<message::ServiceStatus>(command.client.reply_address(), {}, fill,
+                                             /*words_hint=*/128);
   }
 
   // -- Progress
@@ -204,9 +205,11 @@ class replica final : public node_actor {
     // An initialized replica only has to catch up. An uninitialized one must first merge with
     // enough peers. If a move has just made it a replica (it is "switching in"), the core applies
     // the rules for moves instead.
-    if (!core_->is_serving() && !peers.rollback_reported &&
-        (is_initialized() ? has_caught_up(peers) : core_->is_switching_in() || may_join(peers)))
-      (void)core_->try_start_serving(peers);
+    if (!core_->is_serving() && !peers.rollback_reported) {
+      const bool is_ready =
+          is_initialized() ? has_caught_up(peers) : core_->is_switching_in() || may_join(peers);
+      if (is_ready) (void)core_->try_start_serving(peers);
+    }
 
     // A joining or retiring replica waits for its move, which is no problem to report.
     const bool is_moving =

@@ -112,7 +112,7 @@ void replica_core::handle_status(message::SyncStatus::Reader status, const sende
   // answered itself, or two loading replicas would answer each other forever.
   if (phase_ == replica_phase::opening && status.getIncarnation() != 0)
     (void)self_.send_frame<message::SyncStatus>(
-        {from.node, self_.key()}, {}, [](auto) {}, 20);
+        {from.node, self_.key()}, {}, [](auto) {}, /*words_hint=*/20);
 
   if (!open_) {
     rebuild_if_possible(status, from);
@@ -542,8 +542,8 @@ void replica_core::open_session(message::OpenSession::Reader request, const send
     opened.setHlcTimestamp(open_->data->clock().last().value + 1);
   };
   const understudy::address source{node.id, replica_key(group_.service.name(), group_.partition)};
-  (void)node.send(from.node,
-                  make_frame<message::SessionOpened>({0, source, from.actor, {}}, fill, 8));
+  const envelope head{.from = source, .to = from.actor, .epoch = {}};
+  (void)node.send(from.node, make_frame<message::SessionOpened>(head, fill, /*words_hint=*/8));
 }
 
 executed_batch replica_core::execute(request_slice& slice, const execute_options& options) {
@@ -598,7 +598,8 @@ void replica_core::handle_entries(const frame& entries, const sender& from) {
 /// the disk. One chunk at a time passes even a busy disk, because only a snapshot shortens the log.
 void replica_core::write_snapshot() {
   auto& compactor = open_->compactor;
-  snapshotting_ = compactor.has_work(open_->replication.take_snapshot_turn(compactor.wants_turn()));
+  const bool has_turn = open_->replication.take_snapshot_turn(compactor.wants_turn());
+  snapshotting_ = compactor.prepare_chunk(has_turn);
   if (!snapshotting_) return;
 
   // Append a chunk unless the disk is busy or full, and choose the pause before the next call.

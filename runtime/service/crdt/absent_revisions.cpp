@@ -23,7 +23,8 @@ std::uint64_t absent_revisions::revision(std::string_view key, const version_vec
   if (by_key_hash_.size() >= keys_max) by_key_hash_.clear();
 
   // Any erase extends the version vector, so the next revision of this key will differ.
-  std::uint64_t hash = 2;
+  constexpr std::uint64_t absent_seed = 2;  // Differs from the seeds of request_view::revision().
+  std::uint64_t hash = absent_seed;
   for (const auto& each : applied.dots()) hash = hash_combine(hash, each);
   const auto assigned = hash | 1;  // Never 0.
   by_key_hash_[hashed_key] = assigned;

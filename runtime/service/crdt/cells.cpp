@@ -312,7 +312,8 @@ std::optional<cell_change::counter_increment> cell_map::make_increment(
 
   // An increment of 0 cannot overflow.
   if (old_value == new_value)
-    return cell_change::counter_increment{0, existing.total, existing.generation};
+    return cell_change::counter_increment{
+        .amount = 0, .total = existing.total, .generation = existing.generation};
 
   // A saturated value hides the true sum, so no increment is known to lead to `new_value`.
   using bounds = std::numeric_limits<std::int64_t>;

@@ -35,6 +35,7 @@ constexpr auto element_sign_bit = std::uint64_t{1} << 63;
 
 /// Returns a serialized Cap'n Proto message whose root pointer is null.
 std::string_view empty_record() {
+  // The segment table says "one segment of one word", and that word is zero.
   alignas(capnp::word) static constexpr char message[16]{0, 0, 0, 0, 1};
   return {message, sizeof message};
 }
@@ -115,6 +116,8 @@ std::int64_t read_counter(const cell_map& cells, std::string_view id, std::int64
   const auto* counter = cells.find(id);
   return counter != nullptr ? counter->counter_value(base) : base;
 }
+
+// -- Writing: from two versions of a record to a delta
 
 /// One counter, set element or map entry of a record, as a handler sees the record.
 struct leaf {
@@ -438,6 +441,8 @@ class delta_builder {
   std::deque<std::string> retained_;
   std::map<std::string, cell_change, std::less<>> changes_;  ///< By cell id.
 };
+
+// -- Reading: from the cells to a record
 
 /// Returns the cells whose ids start with `prefix`.
 std::span<const cell> cells_below(const cell_map& cells, std::string_view prefix) {

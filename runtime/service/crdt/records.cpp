@@ -55,6 +55,8 @@ dot read_dot(varint_reader& in) {
 
 }  // namespace
 
+// -- reading
+
 record_store::winner record_store::winner_of(const sibling_store::record_summary& found) const {
   if (found.form == record_form::cells) return {std::nullopt, {}, found.form};
   return {found.newest.value, siblings_.dot_of(found.newest.tag), found.form};
@@ -104,6 +106,8 @@ std::string record_store::fingerprint(std::string_view key) const {
   }
   return text;
 }
+
+// -- applying log entries
 
 result<apply_outcome> record_store::apply(const entry& incoming, std::vector<conflict>* conflicts) {
   const auto& id = incoming.id;
@@ -553,6 +557,8 @@ std::optional<version_vector> vector_of_chunk(std::string_view chunk) {
   (void)in.varint();  // The end of the slots.
   return in.ok() ? version_vector::decode(chunk) : std::nullopt;
 }
+
+// -- merging snapshot chunks
 
 status record_store::merge_chunk(std::string_view bytes, std::vector<conflict>* conflicts) {
   auto decoded = decode_chunk(bytes);

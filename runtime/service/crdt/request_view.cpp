@@ -202,15 +202,19 @@ std::uint64_t request_view::revision(std::string_view key) {
   if (write_set_.is_cleared() || write_set_.find(key) != nullptr) return 0;
 
   // The revision is a hash of the entries that wrote the record. The low bit keeps it from being 0.
+  // Each form has its own seed, and an absent key a third one.
+  constexpr std::uint64_t version_seed = 1;
+  constexpr std::uint64_t cells_seed = 3;
   const auto found = records_.get(key);
   if (found.form == record_form::cells) {
     std::uint64_t hash = 0;  // A sum, so that the order of the tags does not matter.
     auto record_cells = records_.cells_of(key);
-    record_cells.for_each_tag(
-        [&, id = records_.tag_resolver()](std::uint64_t tag) { hash += hash_combine(3, id(tag)); });
+    record_cells.for_each_tag([&, id = records_.tag_resolver()](std::uint64_t tag) {
+      hash += hash_combine(cells_seed, id(tag));
+    });
     return hash | 1;
   }
-  if (!found.id.none()) return hash_combine(1, found.id) | 1;
+  if (!found.id.none()) return hash_combine(version_seed, found.id) | 1;
   return records_.revision_of_absent(key);
 }
 
@@ -240,6 +244,8 @@ bool request_view::writes_to_slot_above(std::size_t bytes) const {
     return each.kind == understudy::change_kind::put && records_.large_slot_bytes(each.key) > bytes;
   });
 }
+
+// -- From the buffered writes to the changes of a log entry
 
 std::vector<change> request_view::changes(const dot& entry_id, std::vector<change> reusable) const
     try {

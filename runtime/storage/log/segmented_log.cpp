@@ -207,6 +207,8 @@ std::uint64_t segmented_log::disk_bytes() const {
          (next_segment_ ? next_segment_->capacity : 0);
 }
 
+// -- changing the log
+
 void segmented_log::append(log_entry entry, log_index commit) {
   ensure(entry.bytes && entry.index == epochs_.last().next(), entry.index.value,
          epochs_.last().value);
@@ -316,6 +318,8 @@ void segmented_log::enqueue(record_kind kind, std::uint64_t index, understudy::e
   pending_.push_back({kind, index, epoch, commit, std::move(bytes), last_operation_});
 }
 
+// -- reading
+
 std::vector<log_entry> segmented_log::read_cached(log_index first, std::size_t bytes_max) const {
   return cache_.read(first, bytes_max);
 }
@@ -384,6 +388,18 @@ status segmented_log::replay(log_index first, log_index last,
 }
 
 // -- group commit
+//
+// Each kind of background work has a flag, so that only one of its kind runs at a time:
+//
+// | flag             | set by                      | cleared by          |
+// |------------------|-----------------------------|---------------------|
+// | `writing_`       | form_group()                | on_write_done()     |
+// | `syncing_`       | sync_if_due()               | on_sync_done()      |
+// | `preallocating_` | preallocate_segment()       | on_prepare_done()   |
+// | `removing_`      | remove_obsolete_segments()  | on_remove_done()    |
+//
+// With a sync interval, a write sets `has_unsynced_data_` and starts a timer. The timer sets
+// `sync_due_`, and sync_if_due() clears both when it starts the sync.
 
 /// Starts the next group commit, unless one is running or no record is queued.
 void segmented_log::write_next_group() {

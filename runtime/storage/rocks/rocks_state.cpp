@@ -161,6 +161,8 @@ record_bytes rocks_state::get(std::string_view key) const {
   return {std::move(copy), value.size()};
 }
 
+// -- Applying entries
+
 /// Returns the size of the record `key`, or nullopt if the record does not exist.
 std::optional<std::size_t> rocks_state::stored_bytes(std::string_view key) const {
   // The earlier changes of this entry are only in the batch so far.
@@ -232,6 +234,8 @@ void rocks_state::apply(std::span<const state_change> changes, const entry_id& e
   unflushed_bytes_ += batch_.GetDataSize();
   batch_keys_.clear();  // The keys point into the caller's memory.
 }
+
+// -- Scanning
 
 /// One RocksDB iterator call skips all tombstones before the next record, however many there are.
 /// To bound the time per call, each seek covers a limited range of slots, and the range shrinks
@@ -305,6 +309,8 @@ std::vector<std::string> rocks_state::ordered_keys(const key_range& range,
   throw_if_failed(it->status());
   return keys;
 }
+
+// -- Flushing
 
 bool rocks_state::poll_flushes() {
   const auto flushed = db_->listener().flushed_sequence();

@@ -280,7 +280,9 @@ void anti_entropy::send_status(channel& to) {
                            remote.acked_heartbeat < status_changed_heartbeat_);
   };
 
-  const auto size_words = 30 + 3 * channels_.size() + (durable.size() + unsynced.size()) / 8;
+  // Estimate the size in words: the fixed fields, a horizon for each peer, and the two vectors.
+  const auto size_words =
+      30 + 3 * channels_.size() + (durable.size() + unsynced.size()) / sizeof(capnp::word);
   (void)self_.send_frame<message::SyncStatus>({remote.id, self_.key()}, {}, fill, size_words);
 }
 

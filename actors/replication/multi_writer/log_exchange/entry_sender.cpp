@@ -198,7 +198,9 @@ bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candid
     entries.setIncarnation(peers_.incarnation());
   };
   if (!chosen.empty()) {
-    const auto size_words = 16 + 2 * chosen.size() + bytes / 8;
+    // Estimate the size in words: the fixed fields, a pointer and padding for each batch, the
+    // bytes.
+    const auto size_words = 16 + 2 * chosen.size() + bytes / sizeof(capnp::word);
     const auto error =
         self_.send_frame<message::EntryBatches>({to_.id, self_.key()}, {}, fill, size_words);
     if (error != errc::none) return false;

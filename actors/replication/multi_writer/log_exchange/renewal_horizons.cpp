@@ -88,7 +88,8 @@ std::vector<crdt::peer_horizon> renewal_horizons::all() const {
 crdt::peer_horizon renewal_horizons::horizon_of(const peer_state& remote) const {
   // Of a peer that has only just appeared, assume the worst: it may have renewed any record.
   const auto known = tracked_.find(remote.id);
-  if (known == tracked_.end()) return {0, store_.records().latest_timestamp().ms()};
+  if (known == tracked_.end())
+    return {.synchronized_ms = 0, .shared_until_ms = store_.records().latest_timestamp().ms()};
   crdt::peer_horizon horizon{known->second.reached.time_ms, shared_until_ms(known->second, remote)};
   if (peers_.is_in_touch(remote)) return horizon;
 

@@ -98,7 +98,7 @@ class proxy_actor final : public node_actor {
       else
         status.setLeader(node().name_of(router_->executor()));
     };
-    (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, 64);
+    (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, /*words_hint=*/64);
   }
 
   group group_;

@@ -186,7 +186,8 @@ void replica_tracker::send_availability(node_id to, bool is_reply) const {
     report.setIncarnation(local->incarnation);
     report.setReadiness(local->readiness);
   };
-  (void)self_.send_frame<message::ReplicaAvailability>({to, self_.key()}, {}, fill, 8);
+  (void)self_.send_frame<message::ReplicaAvailability>({to, self_.key()}, {}, fill,
+                                                       /*words_hint=*/8);
 }
 
 // -- Subscriptions
@@ -194,7 +195,7 @@ void replica_tracker::send_availability(node_id to, bool is_reply) const {
 void replica_tracker::send_watch(node_id to) {
   if (auto* replica = find(to)) replica->owes_reply = true;
   (void)self_.send_frame<message::WatchReplica>(
-      {to, self_.key()}, {}, [](auto) {}, 4);
+      {to, self_.key()}, {}, [](auto) {}, /*words_hint=*/4);
 }
 
 void replica_tracker::on_forward() {

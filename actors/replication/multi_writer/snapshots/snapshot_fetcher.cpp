@@ -70,18 +70,18 @@ snapshot_fetcher::snapshot_fetcher(node_actor& self, const group& replica_group,
       store_(local_store),
       backlog_(backlog),
       on_merge_ended_(std::move(on_merge_ended)),
-      download_(self, local_store.snapshot_files(),
-                {[&self] {
-                   return envelope{0, {self.node().id, self.key()}, self.key(), {}};
-                 },
-                 [this] { verify(); },
-                 [this](const failure& error) {
-                   report_failure(error.code == errc::disk_full
-                                      ? "the disk has no space for the snapshot"
-                                      : error.text);
-                   end_transfer();
-                   download_.remove_files();
-                 }}),
+      download_(
+          self, local_store.snapshot_files(),
+          {[&self] {
+             return envelope{.from = {self.node().id, self.key()}, .to = self.key(), .epoch = {}};
+           },
+           [this] { verify(); },
+           [this](const failure& error) {
+             report_failure(error.code == errc::disk_full ? "the disk has no space for the snapshot"
+                                                          : error.text);
+             end_transfer();
+             download_.remove_files();
+           }}),
       cleanup_at_(self.now() + download_retention) {}
 
 // -- 1. Download

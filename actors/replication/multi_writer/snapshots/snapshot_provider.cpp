@@ -41,7 +41,7 @@ void snapshot_provider::handle_request(message::SnapshotRequest::Reader request,
                                     ": the missing entries were already compacted");
 
   // Start a new stream, and keep the log records that it will read.
-  const snapshot_id id{{}, {}, self_.node().ports.random->next()};
+  const snapshot_id id{.index = {}, .epoch = {}, .salt = self_.node().ports.random->next()};
   current.lag_min.reset();
   current.written_bytes = 0;
   record_progress(current);
@@ -53,7 +53,7 @@ void snapshot_provider::handle_request(message::SnapshotRequest::Reader request,
       !group_.assignment.has_replica(from) || !group_.assignment.has_replica(self_.node().id);
   const snapshot_upload::settings options{
       .receiver = from,
-      .header = {0, {self_.node().id, self_.key()}, self_.key(), {}},
+      .header = {.from = {self_.node().id, self_.key()}, .to = self_.key(), .epoch = {}},
       .id = id,
       .rate = group_.limits.snapshot_rate,
       .budget = is_for_move ? group_.move_budget : nullptr};

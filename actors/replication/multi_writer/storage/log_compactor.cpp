@@ -14,6 +14,7 @@ constexpr duration pin_duration = std::chrono::seconds{10};
 
 }  // namespace
 
+/// Returns true if the disk is full, or the node has reached its limit of disk space.
 bool log_compactor::is_disk_tight() const {
   return store_.log().is_full() || space_->is_exhausted();
 }
@@ -46,7 +47,7 @@ bool log_compactor::is_due(bool has_turn) const {
   return growth >= threshold + tolerance || would_free_space();
 }
 
-bool log_compactor::has_work(bool has_turn) {
+bool log_compactor::prepare_chunk(bool has_turn) {
   if (store_.is_merging()) return false;
 
   // A snapshot in progress is completed and synced before the next one begins.
@@ -130,7 +131,8 @@ void log_compactor::compact() {
   if (is_disk_tight() || clock_->now() >= pinned_until_) pinned_index_ = {};
   auto first_needed = synced_snapshot_;
   if (!pinned_index_.is_none()) first_needed = std::min(first_needed, pinned_index_);
-  log.compact_before(first_needed, is_disk_tight() ? log_retention{0, {}} : limits_.retention);
+  log.compact_before(first_needed,
+                     is_disk_tight() ? log_retention{.bytes = 0, .age = {}} : limits_.retention);
 }
 
 void log_compactor::pin(log_index first) {

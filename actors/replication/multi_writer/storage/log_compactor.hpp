@@ -20,9 +20,10 @@ class log_compactor {
   /// Returns true if a snapshot is due or in progress. Replicas take turns, because their snapshots
   /// would otherwise coincide and slow down every quorum.
   bool wants_turn() const { return !snapshot_.first.is_none() || is_due(true); }
-  /// Returns true if a snapshot has unwritten chunks, or is due and fits on the disk. Without the
+  /// Returns true if the caller should call append_chunk(): a snapshot has unwritten chunks, or is
+  /// due and has got its disk space reserved. On a tight disk, compacts the log first. Without the
   /// turn, a snapshot is due only once the log has grown by another half, or the disk is tight.
-  bool has_work(bool has_turn);
+  bool prepare_chunk(bool has_turn);
   /// Appends the next chunk, starting a snapshot if necessary. Returns the chunk's size in bytes.
   std::size_t append_chunk();
   /// Frees space on a full disk: appends a whole snapshot if the snapshot fits into half of the

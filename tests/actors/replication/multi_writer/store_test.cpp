@@ -68,7 +68,7 @@ class node {
   void write_snapshot() {
     do {
       (void)compactor->append_chunk();
-    } while (compactor->has_work(true));
+    } while (compactor->prepare_chunk(/*has_turn=*/true));
     items->run_all();
     put("after");  // The next sync deletes the compacted segments.
   }

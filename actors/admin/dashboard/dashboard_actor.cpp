@@ -29,7 +29,8 @@ constexpr std::chrono::milliseconds report_interval_min{200};
 /// the admin actor.
 constexpr std::chrono::seconds report_lifetime{3};
 
-/// A report that misses its collection is still used by the following collections.
+/// How long a ReportRequest stays open. That is longer than a collection, because a report that
+/// misses its collection is still used by the following ones.
 constexpr std::chrono::seconds report_timeout{10};
 /// Stands for the controller among the sources of a collection.
 constexpr node_id controller_source{};
@@ -52,7 +53,9 @@ class report_provider {
     report_cursor cursor = {};
   };
 
+  /// Schedules a round, unless one is running or no request waits.
   void start_round();
+  /// Asks the admin actor for the node_snapshot, the status of the local replicas.
   void query_view();
   /// Writes the reports outside the event loop, because the node's status queries the file system.
   void write_reports(const std::shared_ptr<const node_snapshot>& view);
@@ -64,11 +67,12 @@ class report_provider {
   std::shared_ptr<const dashboard_settings> settings_;
   const outage_log& log_;
   std::map<node_id, pending_request> requests_;  ///< The newest request of each node.
-  time_point last_view_at_{};
+  time_point last_view_at_{};        ///< When the admin actor last delivered a node_snapshot.
   time_point view_awaited_until_{};  ///< In the future while the admin actor collects the status.
-  bool is_writing_ = false;
+  bool is_writing_ = false;          ///< True while the reports are being written.
 };
 
+/// Collects the reports of all nodes, and answers each cluster_query with a snapshot of them.
 class dashboard_actor final : public node_actor {
  public:
   dashboard_actor(caf::actor_config& config, node_ptr context, dashboard_settings settings)
@@ -98,7 +102,8 @@ class dashboard_actor final : public node_actor {
 
  private:
   void handle_query(const cluster_query& query) {
-    // The running collection began before this query, so it may miss what the query must see.
+    // Some queries must see everything that happened before them. The running collection began
+    // earlier, so they wait for the next one.
     if (query.needs_new_collection && !queries_.empty()) {
       next_queries_.push_back(query);
       return;
@@ -126,8 +131,10 @@ class dashboard_actor final : public node_actor {
     });
   }
 
-  /// Asks the controller about the moves. Without a controller, the command lasts until the request
-  /// timeout, and only the first collection in that time waits for the command.
+  /// Asks the controller about the progress of the moves.
+  ///
+  /// If the cluster has no controller, the command gets no answer until the request timeout. Only
+  /// one command is open at a time, so the later collections do not wait for it.
   void request_controller_report() {
     if (!is_elastic(*node().view()) || is_asking_controller_) return;
     is_asking_controller_ = true;
@@ -167,7 +174,8 @@ class dashboard_actor final : public node_actor {
         });
   }
 
-  /// The last report of a node that has failed or restarted is stale immediately.
+  /// Handles a node that has failed or restarted. Its last report no longer describes it, so the
+  /// report and the snapshot become stale at once, and the collection stops waiting for the node.
   void on_node_changed(node_id changed) {
     monitor_.update_nodes();
     stale_at_.erase(changed);
@@ -175,6 +183,7 @@ class dashboard_actor final : public node_actor {
     stop_awaiting(changed);
   }
 
+  /// Publishes the snapshot if `source` was the last one that the collection waited for.
   void stop_awaiting(node_id source) {
     const bool was_awaited = awaited_.erase(source) > 0;
     if (was_awaited && awaited_.empty()) publish();
@@ -237,12 +246,12 @@ class dashboard_actor final : public node_actor {
   cluster_record record_;
   std::map<node_id, time_point> stale_at_;  ///< When the last report of each node becomes stale.
   std::uint64_t round_ = 0;                 ///< The number of the last collection.
-  std::set<node_id> awaited_;
-  std::shared_ptr<const controller_report> controller_;
+  std::set<node_id> awaited_;  ///< The sources that have yet to reply in this collection.
+  std::shared_ptr<const controller_report> controller_;  ///< Null if the last command has failed.
   bool is_asking_controller_ = false;
   std::vector<cluster_query> queries_;       ///< Not empty while a collection runs.
   std::vector<cluster_query> next_queries_;  ///< The queries that wait for the next collection.
-  std::shared_ptr<const cluster_snapshot> snapshot_;
+  std::shared_ptr<const cluster_snapshot> snapshot_;  ///< The result of the last collection.
   time_point snapshot_expires_at_{};
 };
 
@@ -258,8 +267,8 @@ void report_provider::start_round() {
   const bool is_round_running = is_writing_ || self_.now() < view_awaited_until_;
   if (requests_.empty() || is_round_running) return;
 
-  // Asking all replicas is expensive, so the rounds keep a distance. The wait for the admin actor
-  // has a limit, because it drops the query if it exits.
+  // Asking all replicas is expensive, so keep `report_interval_min` between two rounds. The admin
+  // actor never answers if it exits, so a new round may start after `report_lifetime` in any case.
   const auto delay = std::max(duration{0}, last_view_at_ + report_interval_min - self_.now());
   view_awaited_until_ = self_.now() + delay + report_lifetime;
   self_.after(delay, [this] { query_view(); });

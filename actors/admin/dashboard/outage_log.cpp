@@ -75,7 +75,8 @@ void outage_log::update_nodes(const std::vector<node_liveness>& nodes, std::int6
   }
   if (!has_changed) return;
 
-  // If a former holder is suspected only now, the change of the holder was a failover.
+  // The lease may move from node a to node b before this node suspects node a. The change then
+  // looks like a planned handover. If node a is suspected now, it was a failover after all.
   for (const auto& [service, change] : holder_changes_) add_missed_failover(service, change);
   std::erase_if(holder_changes_, [this](const auto& each) { return !is_alive(each.second.from); });
   reassess_all(now_ms);
@@ -103,7 +104,8 @@ void outage_log::update_leader(std::size_t service, std::uint32_t partition, nod
   auto& current = partitions_[service][partition];
   if (current.leader == leader || !current.is_local) return;
 
-  // A follower may learn of the new leader before suspecting the old leader.
+  // The election may end before this node suspects the old leader, so that it never sees the
+  // partition without a leader. If the old leader is silent, record the outage now.
   if (current.state == service_state::served && is_silent(current.leader, now_ms))
     interrupt(service, partition, now_ms);
 
@@ -151,6 +153,8 @@ std::vector<node_id> outage_log::replicas_of(std::size_t service, std::uint32_t 
   return all;
 }
 
+/// Returns the silent replicas of a partition if the others are too few for a quorum. Otherwise
+/// returns an empty list.
 std::vector<node_id> outage_log::missing_quorum(std::size_t service, std::uint32_t partition,
                                                 std::int64_t now_ms) const {
   auto replicas = replicas_of(service, partition);
@@ -168,7 +172,7 @@ bool outage_log::can_serve(std::size_t service, std::uint32_t partition) const {
   if (current.is_local) {
     const auto leader = current.leader;
     if (leader.is_none() || (nodes_.contains(leader) && !is_alive(leader))) return false;
-    // An elected leader steps down without a quorum.
+    // An elected leader steps down when it loses its quorum, so having one proves the quorum.
     if (settings.has_total_order() || settings.has_holder()) return true;
   }
 
@@ -184,6 +188,7 @@ void outage_log::reassess(std::size_t service, std::uint32_t partition, std::int
   if (can_serve(service, partition)) {
     if (state == service_state::interrupted) resume(service, now_ms);
     state = service_state::served;
+    // A partition that has never served yet is starting, which is no outage.
   } else if (state != service_state::starting) {
     interrupt(service, partition, now_ms);
   }
@@ -203,7 +208,8 @@ void outage_log::interrupt(std::size_t service, std::uint32_t partition, std::in
   auto start_ms = failed.empty() ? now_ms : now_ms - backdate_ms_;
   for (const auto each : failed)
     start_ms = std::clamp(nodes_.at(each).last_contact_ms, start_ms, now_ms);
-  // Without a quorum, a live holder has still served until its lease expired.
+  // A holder that is alive keeps serving without a quorum, until its lease expires. Its outage
+  // therefore begins only now, and not when the other nodes failed.
   if (layout_.services[service].has_holder() && !is_silent(current.last_leader, now_ms))
     start_ms = now_ms;
 
@@ -222,6 +228,7 @@ void outage_log::interrupt(std::size_t service, std::uint32_t partition, std::in
   ++tracked->interrupted;
 }
 
+/// Records the outage between the last heartbeat of a failed holder and its successor's start.
 void outage_log::add_missed_failover(std::size_t service, const holder_change& change) {
   const auto former = nodes_.find(change.from);
   if (former == nodes_.end() || former->second.is_alive) return;
@@ -267,6 +274,7 @@ outage_log::tracked_outage* outage_log::newest_outage(std::size_t service) {
   return nullptr;
 }
 
+/// Adds a phase to the timeline if a node's reachability or its number of leaderships has changed.
 void outage_log::extend_timeline(std::int64_t now_ms) {
   timeline_phase next{now_ms};
   for (const auto& [id, node] : nodes_)

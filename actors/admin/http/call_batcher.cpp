@@ -53,15 +53,16 @@ http_headers headers_of(const call_outcome& outcome) {
   return headers;
 }
 
-/// Returns the response to a request whose reply the node has no memory to convert.
+/// Returns the response to a request whose reply the node has no memory to convert. A read can
+/// simply be rejected, but a write has already taken effect, so its client must not be told that.
 http_response unconverted_response(bool is_read_only, const std::string& cause) {
   const auto text = cause + ": ask for less data at a time";
   return is_read_only ? rejected_response(message::Reason::OVERLOADED, text)
                       : unknown_response("the request was executed, but " + text);
 }
 
-/// Returns the size of the largest encoded reply. Replies are converted one at a time, and the
-/// server holds two copies of a response.
+/// Returns the size of the largest encoded reply. It is at most half of the memory that is left for
+/// responses, because the server briefly holds two copies of a response.
 std::size_t http_reply_bytes_max(const node_context& node) {
   if (!node.memory->is_limited()) return SIZE_MAX;
   constexpr std::size_t wanted_bytes_min = 16u << 20;
@@ -151,9 +152,12 @@ key_set declared_keys(const call_target& target, capnp::MessageBuilder* body) {
   return keys_of ? keys_of(body->getRoot<capnp::AnyPointer>().asReader()) : key_set{};
 }
 
-/// Returns what a crash counts against while the application's function finds the keys in `body`.
-/// The handler has another label, because its pause must let the retries of committed requests
-/// pass.
+/// Describes the run of the application's key function, which finds the keys in `body`, so that a
+/// crash in it is blamed on this request. Returns an empty description if no such function runs.
+///
+/// A function that has crashed a node is *parked*: its requests are refused for a while. The key
+/// function has a label of its own, and not the handler's. Otherwise, a parked handler would also
+/// refuse here the retries of committed requests, which only fetch their stored reply.
 running_work work_of_key_function(const call_target& target, const call_body& body,
                                   const http_access& access) {
   if (!has_keys_in_body(target)) return {};
@@ -171,7 +175,8 @@ std::optional<http_response> authorize_keys(const call_target& target, capnp::Me
   return access.authorize(needed, skips_body ? key_set{} : declared_keys(target, body), reply);
 }
 
-/// Returns a flow for each request type, with a subflow for each key.
+/// Returns the call's place in the gateway's fair queuing. Each request type is a *flow*, and each
+/// key a *subflow*, so that a flood of one type or for one key does not starve the others.
 request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
                      const http_access& access, std::uint64_t caller) {
   std::uint64_t subflow = 0;
@@ -214,8 +219,8 @@ std::string audited_action_of(const call_target& target, capnp::MessageBuilder& 
 /// The length at which the audit log cuts an action, which may contain a client's data.
 constexpr std::size_t audited_action_bytes_max = 256;
 
-/// Marks the callers of the embedding program. Its requests have a batcher of their own, whose
-/// numbers must differ from those of the port's batcher.
+/// Each call has a number, by which a disconnect cancels it at the gateway. The port and the
+/// embedding program have a batcher each, so this bit keeps their numbers apart.
 constexpr std::uint64_t program_caller_bit = std::uint64_t{1} << 62;
 
 }  // namespace
@@ -269,8 +274,11 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     calls_.push_back({reply, parsed->reply, options.read_only, body.accepts_capnp});
     if (access.rights()->role < user_role::write) calls_.back().reader = access;
 
-    // A handler with a responder may reply long after the commit, and its long poll starts only
-    // then. Any other call with a long timeout becomes a long poll in start_long_polls().
+    // A *long poll* is a request that the HTTP server counts apart, so that it does not take the
+    // place of ordinary requests. Two kinds of calls can become one:
+    // - A call with a long timeout, once the usual timeout has passed. See start_long_polls().
+    // - A call of a handler with a responder, which may reply long after the commit. See
+    //   wait_for_reply().
     const auto* entity = std::get_if<entity_target>(&target);
     const bool has_late_reply =
         entity != nullptr && entity->handler != nullptr && entity->handler->has_responder;
@@ -321,7 +329,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   }
 
  private:
-  /// The call of a handler with a responder.
+  /// What a call needs if its handler has a responder, and so may reply after the commit.
   struct open_call {
     late_reply late;
     entity_target target;
@@ -336,7 +344,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     call_outcome outcome = {};
     std::optional<http_access> reader = {};          ///< Set if the client may not write.
     std::shared_ptr<memory_claim> reservation = {};  ///< The memory for converting a large reply.
-    std::shared_ptr<open_call> open = {};
+    std::shared_ptr<open_call> open = {};            ///< Null unless the reply may come late.
     /// How much longer than usual the client waits for the outcome. 0 once there is an outcome.
     std::chrono::milliseconds further_wait{0};
 
@@ -352,7 +360,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     }
   };
 
-  /// Lets the calls that have outlasted the request timeout make room for other requests.
+  /// Turns the calls that have outlasted the request timeout into long polls.
   void start_long_polls() const {
     const std::string text =
         "the node stopped, did not respond in time, or has no room for another long wait";
@@ -364,8 +372,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
                                        : unknown_response(text));
   }
 
-  /// Collects an outcome. The gateway runs the posted task after its current message, and so after
-  /// the other outcomes that have arrived in that message.
+  /// Takes the gateway's outcome for the request at `index`.
   void on_outcome(std::size_t index, call_outcome outcome) {
     calls_[index].further_wait = {};
     auto done = std::move(calls_[index]);
@@ -422,7 +429,8 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
           [large = std::move(done), node = node_] { large.respond(http_reply_bytes_max(*node)); });
     }
 
-    // Small replies return to the socket thread together. The first one schedules their return.
+    // Small replies return to the socket thread together. The first one posts a task, which the
+    // gateway runs after its current message, and so after the other outcomes of that message.
     if (completed_.empty())
       understudy::post(gateway_, task{[self = shared_from_this()] { self->send_completed(); }});
     completed_.push_back(std::move(done));
@@ -441,9 +449,9 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   std::string service_;
   caf::actor gateway_;
   std::vector<execute_request> requests_;
-  bool has_long_calls_ = false;
-  std::deque<call> calls_;      ///< One element per request, in the same order.
-  std::deque<call> completed_;  ///< The calls whose outcome waits for send_completed().
+  bool has_long_calls_ = false;  ///< True if some call has a `further_wait`.
+  std::deque<call> calls_;       ///< One element per request, in the same order.
+  std::deque<call> completed_;   ///< The calls whose outcome waits for send_completed().
 };
 
 std::weak_ptr<call_batcher::batch>& call_batcher::open_batch(
@@ -478,7 +486,8 @@ void call_batcher::execute(const std::string& service_name, const call_target& t
   // Parsing a large body would delay the other sockets of this thread, so the worker parses it and
   // submits it in a batch of its own.
   if (const auto bytes = body.bytes.size(); bytes > small_message_bytes_max) {
-    // Unknown, because the worker may submit the request just as this time ends.
+    // The fallback covers the wait for the worker. For a write, it reports an unknown outcome and
+    // no rejection, because the worker may submit the request just as this time ends.
     reply.set_fallback(node_->timing.request_timeout, fallback_response(options));
     return reply.convert_on_worker(
         bytes, [alone = std::make_shared<batch>(node_, service_name), target,

@@ -37,6 +37,7 @@ using entities::hosted_service;
 using message::OperatorRequest;
 using operator_filler = std::function<void(OperatorRequest::Builder)>;
 
+/// The first and the longest pause before overloaded partitions are asked again.
 constexpr auto overload_backoff_min = 25ms;
 constexpr auto overload_backoff_max = 1s;
 
@@ -57,8 +58,9 @@ struct unknown_name : rejected {
 /// object once it has started.
 class partition_round : public std::enable_shared_from_this<partition_round> {
  public:
-  /// Builds the body of the response from the replies, and from the cursor of the next page.
-  /// Returns an empty string if it responds in another way.
+  /// Builds the body of the response from the replies. The second argument is the cursor of the
+  /// next page, or after ask_all(), the description of a tolerated failure. It is empty if there is
+  /// none. Returns an empty string if the function has responded by itself.
   using writer =
       std::function<std::string(const std::vector<partition_reply>&, const std::string&)>;
 
@@ -78,8 +80,8 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
                         unknown_response("the node stopped or did not respond in time"));
   }
 
-  /// Asks all partitions at once. A read may go on without the partitions that fail, which
-  /// `write` then receives in place of a cursor.
+  /// Asks all partitions at once. With `tolerates_failures`, which suits a read, the response is
+  /// built from the partitions that have replied, even if others have failed.
   void ask_all(bool tolerates_failures) {
     tolerates_failures_ = tolerates_failures;
     deadline_ = node_->ports.clock->now() + node_->timing.request_timeout;
@@ -91,7 +93,7 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   /// Asks only one partition of the selected service.
   void ask_one(std::uint32_t partition) {
     places_ = {places_.at(partition)};
-    ask_all(false);
+    ask_all(/*tolerates_failures=*/false);
   }
 
   /// Like ask_one(), but for a request that is not safe to repeat, so the response tells a
@@ -128,8 +130,11 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   }
 
  private:
-  /// A busy node may reject the tail of a burst to many partitions, and would do the same if the
-  /// operator repeated the request. The rejected partitions are therefore asked again.
+  /// Sends one burst, to the `selected` places.
+  ///
+  /// A busy node may reject the last requests of a burst as overloaded. If the operator repeated
+  /// the whole request, the same partitions would be rejected again. on_burst_ended() therefore
+  /// starts another burst with only the rejected ones.
   void ask_each(const std::vector<std::size_t>& selected) {
     waiting_ = selected.size();
     failure_.clear();
@@ -141,8 +146,8 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
       });
   }
 
-  /// Backs off if all `count` partitions of the burst were overloaded, so that the queues can
-  /// drain.
+  /// Starts the next burst, or responds. If all `count` partitions of this burst were overloaded,
+  /// the next one waits, so that the queues can drain.
   void on_burst_ended(std::size_t count) {
     duration pause{0};
     if (overloaded_.size() >= count) {
@@ -175,7 +180,9 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
 
   /// Responds after the last burst.
   void conclude() {
+    // The request has succeeded everywhere, or a read can do without the failed partitions.
     if (failure_.empty() || (tolerates_failures_ && !replies_.empty())) return respond(failure_);
+
     // If no partition has carried the request out, and one has found it invalid, it is the client's
     // fault.
     if (replies_.empty() && !refusal_.empty()) return reply_.send(http_error(400, refusal_));
@@ -191,8 +198,8 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   /// Asks the partition at `place` for up to `room` results after `cursor`, and goes on from there.
   void continue_page(std::size_t place, const std::string& cursor, std::uint32_t room) {
     submit(place, cursor, room, [this, place, room](const call_outcome& result) {
-      // An earlier partition of this page may have changed, and then the page is not simply
-      // rejected.
+      // A rejection would tell the client that nothing has changed. That is wrong if an earlier
+      // partition of this page has already applied the change.
       if (result.kind != outcome_kind::done && may_have_written_)
         return reply_.send(
             unknown_response(result.text + "; repeat the request to complete it", result.reason));
@@ -222,8 +229,8 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
     request.setCountMax(count_max);
     fill_(request);
 
-    // The schema lists the operations that only read first. An operator's change must survive a
-    // failover, whatever the service's default level is.
+    // In the schema, the operations up to INSPECT are those that only read. Any other one must
+    // survive a failover, so it waits for a quorum, whatever the service's default level is.
     submit_options options{.read_only = request.which() <= OperatorRequest::INSPECT};
     if (!options.read_only && !service->is_multi_writer)
       options.acknowledge = acknowledgement::quorum;
@@ -256,13 +263,13 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   std::vector<std::pair<const hosted_service*, std::uint32_t>> places_;
   std::vector<partition_reply> replies_;
   bool tolerates_failures_ = false;
-  bool may_have_written_ = false;
-  std::size_t waiting_ = 0;              ///< The requests of the current burst without an outcome.
+  bool may_have_written_ = false;  ///< True once a change has ended with anything but a rejection.
+  std::size_t waiting_ = 0;        ///< The requests of the current burst without an outcome.
   std::vector<std::size_t> overloaded_;  ///< The places that have rejected the current burst.
   std::string failure_;                  ///< Describes the first partition that has failed.
   std::string refusal_;                  ///< Set if a partition has found the request invalid.
-  unsigned backoff_count_ = 0;
-  time_point deadline_;
+  unsigned backoff_count_ = 0;           ///< The pauses so far.
+  time_point deadline_;                  ///< When the round stops asking further.
 };
 
 /// Renders the keys of all `replies`, in ascending order and without duplicates.
@@ -282,6 +289,7 @@ std::string key_list(const std::vector<partition_reply>& replies, const std::str
   });
 }
 
+/// Renders whether any partition had the rule or the broadcast that was to be removed.
 std::string report_removal(const std::vector<partition_reply>& replies, const std::string&) {
   const bool has_existed =
       std::ranges::any_of(replies, [](const auto& each) { return each.open()->getHasExisted(); });
@@ -334,6 +342,7 @@ class operator_call {
     page(round(host_.find_service(call_.names[0]), fill, key_list));
   }
 
+  /// Shows the state, the flow and the pending work of one entity.
   void inspect() const {
     const auto& entity = find_entity();
     const auto key = key_parameter("key");
@@ -353,6 +362,7 @@ class operator_call {
     round(nullptr, fill, write)->ask_all(/*tolerates_failures=*/true);
   }
 
+  /// Lists the entities that are stuck, or whose flows match a filter.
   void search() const {
     const auto& query = call_.request.query;
     const auto filters = query.count("stuck_seconds") + query.count("step") +
@@ -367,6 +377,7 @@ class operator_call {
       list_flows();
   }
 
+  /// Makes the flow of one entity fail.
   void fail() const {
     const auto& entity = find_entity();
     const auto key = key_parameter("key");
@@ -517,8 +528,11 @@ class operator_call {
     return key;
   }
 
-  /// Returns the id of the message type `name` of `receiver`, which may be null. The answer that
-  /// only a step awaits has no handler there, so any receiver's name of a type counts.
+  /// Returns the id of the message type `name` of `receiver`, which may be null. Returns 0, which
+  /// stands for all types, if `name` is empty.
+  ///
+  /// The step of a flow can await an answer for which its own entity has no handler. For a receiver
+  /// with steps, the name is therefore also looked up among the handlers of all other receivers.
   std::uint64_t type_id(const detail::receiver_info* receiver, const std::string& name) const {
     std::uint64_t id = 0;
     if (name.empty()) return id;
@@ -567,7 +581,8 @@ class operator_call {
     page(round(nullptr, fill, key_list));
   }
 
-  /// The plan may lack the step, because operators also look for the flows of a removed step.
+  /// Lists the entities whose flows are at a step, or still need it. An unknown step name is no
+  /// error, because operators also look for the flows of a step that a release has removed.
   void list_flows() const {
     const auto& entity = find_entity();
     const auto stored_name = [&](const std::string& name) {

@@ -43,13 +43,15 @@ using partition_reports = std::vector<std::optional<replica_report>>;
 /// A replica counts as lagging if the oldest entry that the replica lacks has this age.
 constexpr std::uint64_t lagging_ms = 5000;
 
+/// Returns how many of `voters` replicas form a quorum of the kind `level`.
 std::size_t size_of(service_layout::quorum level, std::size_t voters) {
   using enum service_layout::quorum;
   if (level == one) return 1;
   return level == majority ? voters / 2 + 1 : voters;
 }
 
-/// With leader-leader, `all` waits only for the reachable nodes.
+/// Returns the replicas that a write with the service's default level needs. With leader-leader,
+/// the level `all` waits only for the reachable nodes, and so counts as a majority.
 service_layout::quorum default_write_quorum(const service_config& service) {
   using enum service_layout::quorum;
   if (service.acknowledge == acknowledgement::async) return one;
@@ -114,7 +116,7 @@ std::vector<node_health> assess_nodes(const cluster_layout& layout,
   for (const auto& each : observations) {
     if (!each.status) continue;
     for (auto other : each.status->getNodes()) {
-      // A node with an older view may still list a removed node.
+      // Learn further nodes only from a newer view. An older one may still list a removed node.
       if (each.status->getViewVersion() > layout.view->version) add(other.getName());
       const auto at = position_of(nodes, other.getName());
       if (!at || nodes[*at].status || other.getState() != "alive") continue;
@@ -135,8 +137,9 @@ bool is_revoked(const cluster_view& view, const peer& node) {
   return node.key_hash.empty() || !view.accepts_key(node.key_hash, false);
 }
 
-/// Adds what the view and the other nodes know about the absence of a node. A peer's dial error
-/// concerns the links, so it explains more than the error of the query.
+/// Explains why nodes are absent, by the errors with which their peers have failed to dial them,
+/// and by what the view says about them. Such an error replaces that of the query for the report,
+/// because it concerns the links between the nodes themselves.
 void explain_absences(const cluster_view& view, std::vector<node_health>& nodes) {
   // In reverse order, the error of the first reporter is written last, and stays.
   for (auto reporter = nodes.rbegin(); reporter != nodes.rend(); ++reporter)
@@ -197,7 +200,7 @@ class node_links {
   std::vector<node_id> ids;  ///< In the order of the nodes.
 
  private:
-  std::set<std::pair<node_id, node_id>> deaf_;
+  std::set<std::pair<node_id, node_id>> deaf_;  ///< Each a listener, and a node that it misses.
 };
 
 /// Assesses one partition in three steps: who is a member, on whom a quorum can count, and whether
@@ -224,8 +227,8 @@ class partition_assessor {
     add_lag();
     for (std::size_t i = 0; i < nodes_.size(); ++i) judge_replica(i);
 
-    // 3. Look for an outage. A freeze or a restore is the cause only if there is a quorum, because
-    // otherwise no command could end it.
+    // 3. Look for an outage. A backup freezes the partitions, and a restore blocks them too. Report
+    // that only if there is a quorum, because without one, no command could end it.
     health_.needed = count_needed();
     if (health_.counting >= health_.needed) health_.outage = find_marker();
     if (!health_.outage && !is_available()) {
@@ -245,13 +248,15 @@ class partition_assessor {
     return health_.replicas[node].condition;
   }
 
-  /// Returns the executor that `node` names, if it confirms that, or is reachable without a report.
+  /// Returns the replica that executes the requests of `node`, or nullopt if there is none:
+  /// - `node` itself, if it says that it serves or names itself as the leader.
+  /// - The leader that `node` names, if that one is reachable and has sent no report. A leader with
+  ///   a report is found only through its own report, because `node` may be out of date.
   std::optional<std::size_t> executor_of(std::size_t node) const {
     if (condition(node).service == service_state::SERVES) return node;
     const auto named =
         reports_[node] ? position_of(nodes_, reports_[node]->getLeader()) : std::nullopt;
     if (!named || named == node) return named;
-    // If the named node has a report, only its own word counts.
     if (is_reachable(*named) && condition(*named).service == service_state::UNKNOWN) return named;
     return std::nullopt;
   }
@@ -316,7 +321,8 @@ class partition_assessor {
 
   // -- 2. The votes
 
-  /// A Raft leader reports how far the other replicas lag. With several writers, each writer does.
+  /// Records how far each replica lags. In a Raft group, only the leader knows that. With several
+  /// writers, each writer reports how much of its own writes the others lack.
   void add_lag() {
     for (std::size_t i = 0; i < nodes_.size(); ++i) {
       if (!reports_[i] || (has_total_order() && health_.leader != i)) continue;
@@ -338,8 +344,11 @@ class partition_assessor {
            condition(node).vote == vote_state::BEHIND;
   }
 
-  /// The reports are not simultaneous with the view. A node with a newer view may already take part
-  /// in the next move, and a node with an older view may not have started its new replica yet.
+  /// Returns true if the replica at `node` is being added or removed, so that its lag is expected.
+  ///
+  /// The view says so, but a report may be from another moment than the view. A node with a newer
+  /// view may already take part in the next move. A node with an older view may not have started
+  /// its new replica yet. Both count as moving too.
   bool is_moving(std::size_t node) const {
     const auto id = links_.ids[node];
     if (row_ == nullptr) return false;
@@ -358,8 +367,9 @@ class partition_assessor {
     auto& replica = health_.replicas[node];
     replica.is_moving = is_moving(node);
 
-    // A replica that the view assigns and the Raft group lacks stores nothing, whatever it reports.
-    // The comparison is valid only if the leader has the same view.
+    // The view may assign a replica that is no voter of the Raft group. It then stores nothing,
+    // whatever it reports, and counts as behind. The voters come from the leader's report, so this
+    // holds only if the leader has the same view.
     const auto& judge = nodes_[health_.leader.value_or(node)].status;
     const bool is_assigned = row_ && is_settled_replica(*row_, links_.ids[node]);
     const bool has_same_view = judge && judge->getViewVersion() == layout_.view->version;
@@ -394,7 +404,8 @@ class partition_assessor {
 
   // -- 3. The quorum
 
-  /// The levels of a service change only at a restart, so the replicas know them best.
+  /// Returns the size of the quorum that a request needs. The replicas' reports take precedence
+  /// over the configuration, because a changed level takes effect only when a replica restarts.
   std::size_t count_needed() const {
     std::size_t least = SIZE_MAX;
     for (const auto& each : health_.replicas)
@@ -426,7 +437,8 @@ class partition_assessor {
       needs.read_quorum = health_.needed;
       needs.write_quorum = health_.needed;
     }
-    // A node with an older view may count the replicas before a move.
+    // A node with an older view may still count the replicas from before a move, and so ask for
+    // more than there are.
     needs.read_quorum = std::min(needs.read_quorum, health_.voters);
     needs.write_quorum = std::min(needs.write_quorum, health_.voters);
 
@@ -445,7 +457,8 @@ class partition_assessor {
     return std::nullopt;
   }
 
-  /// A Raft follower may lag behind the end of a freeze or a restore, so its leader's word counts.
+  /// Returns the outage if a backup has frozen the partition, or a restore is running. If there is
+  /// a leader's report, only that counts, because a follower may not have learned of the end yet.
   std::optional<partition_outage> find_marker() const {
     const bool has_leader_report = health_.leader && reports_[*health_.leader];
     for (const auto& [cause, code] : {std::pair{condition_cause::FROZEN, finding_code::frozen},
@@ -469,7 +482,8 @@ class partition_assessor {
       else if (condition(i).vote == vote_state::LOST)
         lost.push_back(nodes_[i].name);
 
-      // The findings about nodes and links explain NO_QUORUM. A holder's reason is about its role.
+      // Skip the reasons that would not help. That of a lease group only describes the node's role,
+      // and a Raft group's missing quorum is explained by the findings about nodes and links.
       if (!reports_[i] || service_.has_holder()) continue;
       if (has_total_order() && condition(i).cause == condition_cause::NO_QUORUM) continue;
       if (detail.empty() || health_.leader == i) detail = reports_[i]->getReason();
@@ -484,7 +498,8 @@ class partition_assessor {
     if (find_cause(condition_cause::QUORUM_LOST) && !lost.empty())
       return {finding_code::quorum_lost, lost};
 
-    // This one ends when enough of the missing nodes return.
+    // This one ends when enough of the missing nodes return. If only voters that have lost their
+    // data are running, and they are as many as a quorum, all missing nodes are needed.
     if (!missing.empty() && health_.counting < health_.needed) {
       const bool needs_all = health_.counting == 0 && lost.size() >= health_.needed;
       return {service_.has_holder() ? finding_code::no_lease_quorum : finding_code::no_quorum,
@@ -568,7 +583,7 @@ void add_recovery(const cluster_view& view, cluster_health& health) {
       if (is_stuck(partitions[i])) stuck[{service->name, i}] = &partitions[i];
   if (stuck.empty()) return;
 
-  // Without a stuck partition, there was nothing to plan. Now gather the planner's input.
+  // Some partition is stuck, so gather the planner's input.
   metadata::node_statuses statuses;
   std::set<std::string> heard;
   for (const auto& node : health.nodes) {
@@ -605,7 +620,8 @@ bool is_staying(const node_health& node) {
 /// When a node goes away, compared with the stopping node that asks.
 enum class stop_turn { earlier, together, later };
 
-/// Returns the turn of each of `nodes`. A host with a node that is already down goes first.
+/// Returns the turn of each of `nodes`, compared with the stopping node `name`. The nodes of one
+/// host share a turn. A host with a node that is already down goes first.
 std::vector<stop_turn> stop_turns(const cluster_view& view, const std::vector<node_health>& nodes,
                                   const std::string& name) {
   const auto host_of = [&](const std::string& node) {
@@ -769,7 +785,8 @@ const char* name_of(node_presence presence) {
 
 bool sum_outboxes(const std::vector<message::NodeStatus::Reader>& statuses,
                   std::string_view service, message::NodeStatus::Outbox::Builder out) {
-  // The replicas of a partition differ only by their lag. The highest figures hide no backlog.
+  // Each replica of a partition reports the same backlog, apart from its lag. So take the highest
+  // figures of each partition, which hide no backlog, and then add up the partitions.
   std::map<std::uint32_t, outbox_figures> partitions;
   for (const auto& node : statuses)
     for (const auto outbox : node.getOutboxes()) {
@@ -832,7 +849,7 @@ cluster_health assess_cluster(const cluster_layout& layout,
   add_recovery(*layout.view, health);
   health.moves = count_moves(*layout.view);
 
-  // Note whether several nodes share a host, and so would fail together.
+  // If several nodes share a host, note the number of processes for the warning about idle ones.
   auto storing = layout.view->nodes;
   std::erase_if(storing, [](const peer& each) {
     return each.is_witness || each.membership != node_membership::active;
@@ -847,12 +864,14 @@ stop_advice advise_stop(const cluster_view& view, const cluster_health& health,
   const auto& nodes = health.nodes;
   const auto self = position_of(nodes, name);
 
-  // Until its own report shows the stop, other stopping nodes may be counting on this node.
+  // Other stopping nodes decide by the reports, too. Until this node's own report shows that it is
+  // stopping, they may be counting on it to stay.
   if (!self || !nodes[*self].status || is_staying(nodes[*self]))
     return {.obstacle = "its own report"};
   if (view.is_provisional || nodes.size() == 1) return {.is_worth_waiting = false};
 
-  // If no node stays, the whole cluster is stopping, and there is no quorum to preserve.
+  // If no node stays, the whole cluster is stopping, and there is no quorum to preserve. That is
+  // certain only if some other node has reported its stop, and is not merely unreachable.
   if (std::ranges::none_of(nodes, is_staying)) {
     const auto silent =
         std::ranges::count(nodes, node_presence::unreachable, &node_health::presence);

@@ -42,12 +42,13 @@ local_report read_local_report(const frame& reported) {
 
 // -- Votes
 
-/// Returns true if a quorum of `row` may wait for the local replica.
+/// Returns true if the local replica has not caught up, although a quorum may need its vote. In a
+/// rolling restart, the next node must not stop before this has ended.
 ///
-/// The assignment alone does not tell, because a Raft replica that a move removes votes until the
-/// end of the move, and a replica that a move adds votes before the end. If such a replica loses
-/// its disk, it does not even know that it is a voter, until the leader says so. Only a move that
-/// began after the start of the node cannot have made a voter that this node has forgotten.
+/// During a move, the assignment does not tell whether the replica votes: a Raft replica that is
+/// being removed votes until the end of the move, and one that is being added votes before the end.
+/// The replica usually knows. But if it has lost its disk, it has forgotten that it is a voter,
+/// until the leader says so. In doubt, it therefore counts as one.
 bool delays_quorum(const node_snapshot& view, const assignment* row, vote_state vote) {
   if (vote == vote_state::CURRENT || vote == vote_state::ABSTAINS) return false;
 
@@ -58,7 +59,8 @@ bool delays_quorum(const node_snapshot& view, const assignment* row, vote_state 
   // During a move, the replica's own word decides, if it has one.
   if (vote != vote_state::UNKNOWN) return vote != vote_state::NONE;
 
-  // Otherwise, assume a vote, unless a move that began after the node's start adds the replica.
+  // It does not know. It is certainly no forgotten voter only if the move adds it, and began after
+  // this node's start. A reversal undoes a move, so it removes the nodes in `joining`.
   const bool is_added = (std::ranges::count(row->joining, view.node) > 0) != row->is_reversal;
   return !is_added || row->since(view.node) <= view.first_view_version;
 }
@@ -71,7 +73,8 @@ bool is_running(const node_snapshot& view, node_id node) {
 }
 
 /// Returns false if the frames of `speaker` may not arrive at `listener`. This node learns of a cut
-/// link from either end, so the answer is false too if it hears neither.
+/// link between two other nodes from one of them. If it hears neither, it cannot know, and assumes
+/// the worst.
 bool is_heard_by(const node_snapshot& view, node_id listener, node_id speaker) {
   // Without a cut link, all running nodes hear each other.
   if (view.deaf_to.empty()) return is_running(view, listener) && is_running(view, speaker);
@@ -93,9 +96,11 @@ bool reaches_replicas(const node_snapshot& view, const assignment& row, std::siz
   return linked >= (needed > 0 ? needed : row.replicas.size() / 2 + 1);
 }
 
-/// Returns which link the node's requests lack, or nullopt. A Raft leader steps down
-/// without its quorum. A replica with several writers does not, and does not even notice a link
-/// that fails only in the direction away from it.
+/// Returns which link the node's requests lack, or nullopt.
+///
+/// The replica's own report is not enough. A Raft leader steps down without its quorum, but a
+/// replica with several writers keeps accepting requests. It does not even notice a link that fails
+/// only in the direction away from it.
 std::optional<std::string> find_missing_link(const node_snapshot& view, const assignment& row,
                                              const local_report& local) {
   // Without a running executor, the node must reach enough replicas for a new one to emerge.
@@ -144,9 +149,12 @@ std::optional<unreadiness> check_partition(const node_snapshot& view,
   return std::nullopt;
 }
 
-/// Returns true if an active node lacks `service`, or a draining node that `partition` needs. A new
-/// group begins only once all its replicas run. A node that is still retiring from an earlier move
-/// does not count, because without the service it never ends its hand-over.
+/// Returns true if `partition` cannot start until a rolling upgrade has reached further nodes.
+///
+/// An upgrade may add a service, whose partitions begin only once all their replicas run. That is
+/// not yet the case while an active node lacks the service, or a draining node that has a replica.
+/// A node that is only retiring from an earlier move is ignored, because without the service it
+/// would never finish.
 bool awaits_upgrade(const cluster_view& view, const std::string& service, std::uint32_t partition) {
   if (view.is_missing_somewhere(service)) return true;
   const auto* row = view.find_assignment(service, partition);
@@ -170,7 +178,8 @@ std::optional<unreadiness> find_unready_partition(const node_snapshot& view,
       const bool has_report = reports != view.services.end() && reports->second.contains(i);
       auto found = check_partition(
           view, service, i, has_report ? read_local_report(reports->second.at(i)) : local_report{});
-      // Waiting for this partition would stop the upgrade that adds or removes the service.
+      // A rolling upgrade waits until each node is ready. If this partition in turn waits for the
+      // upgrade, it must not make the node unready, or neither would ever go on.
       if (found && !awaits_upgrade(*view.cluster, service.name, i)) return found;
     }
   }
@@ -181,7 +190,8 @@ bool awaits_metadata(const node_snapshot& view, const timing& timeouts) {
   const auto* row = view.cluster->find_assignment(metadata_group_name, 0);
   const auto local = metadata_condition(view);
   if (row == nullptr || !delays_quorum(view, row, local.vote)) return false;
-  // Right after its start, the node has not heard the other replicas yet.
+  // Do not wait if no majority is reachable. Right after its start, though, the node has simply not
+  // heard the other replicas yet.
   if (view.uptime >= timeouts.heartbeat_timeout && !reaches_replicas(view, *row)) return false;
 
   // Wait while a leader may still be elected, or exists and can bring the replica up to date.

@@ -1,7 +1,7 @@
 // A *finding* is one problem, with its reason and the operator's next step. findings_of(), near the
 // end of the file, derives the findings from a cluster_health:
-// 1. For each node: its *notices*, which are the findings that it reports about itself, its
-//    resources and its links. Then the nodes that have not reported.
+// 1. For each node: its resources, its links and its *notices*, which are the findings that it
+//    reports about itself. Then the nodes that have not reported.
 // 2. For the services: outages, lease holders, lagging replicas, failed requests and stuck work.
 // 3. Equal findings of several nodes are merged, and the list is ranked and shortened.
 //
@@ -84,7 +84,7 @@ struct shared_outage {
   std::string quorum;       ///< As in "2 of 3".
   name_list subjects = {};  ///< As in "kv" and "2 of 8 partitions of shop".
   bool is_plural = false;
-  bool needs_recovery = false;
+  bool needs_recovery = false;  ///< True if the command `recover` would repair one of them.
 
   void add(const partition_health& partition) {
     needs_recovery |= partition.needs_recovery;
@@ -127,6 +127,7 @@ finding outage_finding(const cluster_health& health, const shared_outage& all) {
 
 /// Adds one finding for each kind of outage, however many services and partitions have it.
 void add_outages(const cluster_health& health, finding_list& found) {
+  // A kind is the code, the size of the quorum and the number of voters.
   using outage_kind = std::tuple<finding_code, std::size_t, std::size_t>;
   std::map<outage_kind, shared_outage> outages;
   for (const auto& [service, partitions] : health.services) {
@@ -213,8 +214,9 @@ void add_lagging_replicas(const cluster_health& health, finding_list& found) {
   }
 }
 
-/// Reports the requests that have just failed, and the partitions that are unserved at every
-/// reporting node. The responses thereby reveal the faults that no replica has noticed.
+/// Reports what the responses to real requests reveal, which includes faults that no replica has
+/// noticed. Each node gets a finding for its first failing partition. A partition that gives no
+/// node any response is *unserved*, and gets a finding for the whole cluster.
 void add_failed_requests(const cluster_health& health, finding_list& found) {
   std::size_t reporters = 0;
   std::map<std::string, std::size_t> unserved_counts;
@@ -296,7 +298,9 @@ void add_holder_findings(const cluster_health& health, const service_health& gro
     return;
   }
 
-  // A service reports a missing standby by a notice, because its election decides who takes over.
+  // The group has a holder. A missing standby is reported here only for the virtual addresses of a
+  // cluster without a metadata group. Otherwise, the service's election decides who takes over, and
+  // the service reports it by a notice of its own.
   if (has_standby || health.metadata.replicas > 0 ||
       group.layout->type != service_layout::kind::address)
     return;
@@ -491,7 +495,10 @@ bool leads_any_group(const cluster_health& health, const std::string& name) {
   return false;
 }
 
-/// A leader keeps its role while a handler blocks it, so its partitions serve nobody.
+/// Revises the findings about nodes whose event loop is blocked by a handler.
+///
+/// A blocked node keeps its leaderships, so nobody serves its partitions, and the finding becomes
+/// more severe. The node also cannot report, which must not look like a network problem.
 void explain_blocked_nodes(const cluster_health& health, finding_list& found) {
   name_list blocked;
   for (auto& each : found) {
@@ -540,8 +547,9 @@ void add_entity_findings(const cluster_health& health, finding_list& found) {
   std::set<std::string> programs;
   for (const auto& node : health.nodes)
     if (node.status) programs.insert(node.status->getReceiversDigest());
-  // During a rolling upgrade, another node may know a type, and the operator may wait for a healthy
-  // cluster after each node.
+  // Different digests mean a rolling upgrade. A type that this node lacks may then be known to
+  // another node, and is not reported, because the operator may wait for a healthy cluster before
+  // upgrading the next node.
   const bool is_upgrading = programs.size() > 1;
   add_missing_steps(health, is_upgrading, found);
   for (const auto& node : health.nodes)
@@ -558,8 +566,9 @@ void add_entity_findings(const cluster_health& health, finding_list& found) {
 
 // -- The whole cluster
 
-/// Warns if processes outnumber the replicas that run handlers. Nodes on separate hosts get no
-/// warning, because they add fault tolerance. A further process on a host adds only a core.
+/// Warns if hosts run several nodes each, and there are more of them than replicas that run
+/// handlers. The only gain of a further process on a host is another core, which an idle process
+/// does not use. Nodes on separate hosts get no warning, because they add fault tolerance.
 void add_idle_processes(const cluster_health& health, finding_list& found) {
   std::size_t partitions = 0;
   std::size_t executors = 0;
@@ -619,7 +628,8 @@ std::vector<finding> findings_of(const cluster_health& health) {
   // First the findings about nodes and links.
   auto found = backend_findings(health);
   for (const auto& node : health.nodes) {
-    // The nodes themselves report a foreign node that has taken the place of a member.
+    // A node of another cluster has answered the query. If it has taken the place of a member, the
+    // other members report that themselves, in add_link_findings().
     if (node.is_foreign && (!node.is_in_cluster || node.presence != node_presence::unreachable))
       found.push_back(findings::foreign_node({reporter->name}, node.name, node.error));
     if (!node.status) continue;
@@ -651,6 +661,8 @@ std::vector<finding> findings_of(const cluster_health& health) {
 finding verdict_of(const std::vector<finding>& found) {
   auto verdict = found.front();
   const auto& worst = *std::ranges::max_element(found, {}, &finding::level);
+  // The verdict is the finding with the highest rank, which is the likely cause. If one of its
+  // consequences is more severe, the verdict names that first, and takes its level.
   if (worst.level > verdict.level) verdict.reason = worst.reason + "; " + verdict.reason;
   verdict.level = worst.level;
   return verdict;

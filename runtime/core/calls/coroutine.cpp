@@ -25,7 +25,9 @@ bool coroutine_promise::run_for(coroutine_promise& awaiting, std::coroutine_hand
   awaiting_frame_ = awaiting_frame;
   own.resume();
 
-  // If the coroutine has ended already, the awaiting one goes on without suspending.
+  // The coroutine has either ended or suspended, and may end on another thread at any moment. This
+  // function and on_end() both set the flag, and whichever comes second continues the awaiting
+  // coroutine. Here, that means returning false, so that it does not suspend.
   const bool has_ended = is_half_done_.exchange(true);
   return !has_ended;
 }
@@ -36,7 +38,7 @@ std::coroutine_handle<> coroutine_promise::on_end() noexcept {
     return std::noop_coroutine();
   }
 
-  // If run_for() has not returned yet, it continues the awaiting coroutine itself.
+  // See run_for(). If that function has not set the flag yet, it continues the awaiting coroutine.
   const bool is_awaiting_suspended = is_half_done_.exchange(true);
   if (is_awaiting_suspended) return awaiting_frame_;
   return std::noop_coroutine();

@@ -1,3 +1,10 @@
+// A *stack* is a chain of coroutines that await each other, from the *root* to the *innermost* one,
+// which waits for a call. Destroying the root's frame destroys all of them. A *step* is one run of
+// the stack from a resumption to its next wait.
+//
+// A stack ends in one of three ways, each of which leads to destroy_frames(): the root finishes,
+// the actor that has started it ends, or the awaited call drops its callback without running it.
+
 #include "runtime/core/calls/coroutine_stack.hpp"
 
 #include "runtime/core/calls/call_transport.hpp"
@@ -55,8 +62,10 @@ bool coroutine_stack::resume_on_completion(call_state& call, std::coroutine_hand
   return false;
 }
 
-// Outside an actor, another thread may continue the stack as soon as it waits. This function
-// therefore touches no member after a step that has not thrown.
+/// Continues the stack at its innermost coroutine, until it waits again or ends.
+///
+/// Outside an actor, another thread may continue the stack as soon as it waits. This function
+/// therefore touches no member after a step that has not thrown.
 void coroutine_stack::resume(std::coroutine_handle<> innermost) {
   const auto keep_alive = shared_from_this();
   run_step([&] {

@@ -31,11 +31,13 @@ class live_memory_probe final : public memory_probe {
     const auto resident = std::max(resident_bytes(), records);
     last_resident_ = resident;
 
-    // The records may grow back to their peak without further memory. But memory that the process
-    // has returned to the operating system cannot be reused, so that lowers the peak.
+    // Deleting records frees memory that stays resident, and that new records can reuse. Counting
+    // it as used would keep the node at its limit however much is deleted. So subtract the distance
+    // from the records' peak. Memory that has gone back to the operating system lowers that peak.
     const auto held = resident - std::min(resident, resident_at_start_);
     records_peak_ = std::max(records, std::min(records_peak_, held));
     const auto reusable = records_peak_ - records;
+
     const auto used = resident - reusable;
     return {limit_, resident / nodes_, used / nodes_, records / nodes_};
   }
@@ -44,8 +46,9 @@ class live_memory_probe final : public memory_probe {
     if (is_scarce != is_scarce_) retain_freed_memory(!is_scarce);
     is_scarce_ = is_scarce;
 
-    // Large requests can allocate the whole headroom before the next trim is due, so trim at once
-    // if the process has grown by a 32nd of its limit.
+    // Trimming returns freed memory to the operating system, usually on a timer. Large requests can
+    // allocate all the remaining memory before the next trim is due. While memory is scarce,
+    // therefore trim at once if the process has grown by a 32nd of its limit.
     const auto growth_max = limit_ * nodes_ / 32;
     if (is_scarce && last_resident_ > baseline_ + growth_max) {
       trim_allocator();

@@ -57,7 +57,8 @@ http_connection_table::http_connection_table(const node_context* node)
 http_connection_table::handle http_connection_table::add(std::function<void()> closer,
                                                          phase state) {
   const std::lock_guard lock{mutex_};
-  // Without users, no share bounds the connections, so a new one displaces an idle one.
+  // A connection that starts as `reading` needs no login, so no user's share limits such
+  // connections. If they exceed the size of a share, the new one displaces an idle one.
   if (state == reading && entries_[reading].size() > share_max()) close_reading(1);
 
   // Insert the entry anywhere, and then move it, which does the accounting and applies the limits.
@@ -108,7 +109,8 @@ std::optional<http_response> http_connection_table::admit_body(handle connection
   if (request.body.size() <= small_body_bytes_max || connection->state == closed)
     return std::nullopt;
 
-  // The memory already includes this body. Adding it again keeps as much free as the body takes.
+  // A body fits if it leaves as much memory free as it takes, so that no upload can take all of it.
+  // `body_memory_` already includes this body, which is therefore counted twice.
   const auto limit = body_limit(request);
   const auto fits = [&] { return body_memory_.bytes() + connection->bytes <= limit; };
 
@@ -168,7 +170,7 @@ std::optional<http_response> http_connection_table::admit_stream(handle connecti
     return http_error(503,
                       "this node has reached its limit of " + std::to_string(limit) + " watches");
 
-  // Exchange the user's ticket for a connection for a ticket for a stream.
+  // From now on, the connection counts against its user's share of the streams instead.
   if (const auto user = connection->share)
     if (auto refusal = take_share(stream_shares_, connection, *user, connection->role))
       return refusal;
@@ -217,6 +219,8 @@ std::optional<http_response> http_connection_table::take_share(user_shares& shar
   return std::nullopt;
 }
 
+/// Accounts for `bytes` of further input from a connection without a login. Strangers share one
+/// budget, so this may evict some of them, including `connection`.
 void http_connection_table::grow_before_login(handle connection, std::size_t bytes) {
   if (connection->state != unauthenticated) return;
   // The parser holds the headers, of at most 16 KiB, in a buffer that doubles, and then in a map.
@@ -277,6 +281,8 @@ void http_connection_table::close(handle connection) {
   connection->closer();
 }
 
+/// Closes up to `limit` connections that have no request in progress at a handler. Those without a
+/// login go first.
 void http_connection_table::close_reading(std::size_t limit) {
   for (const auto state : {unauthenticated, reading})
     for (; limit > 0 && !entries_[state].empty(); --limit) close(entries_[state].begin());

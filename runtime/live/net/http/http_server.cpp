@@ -45,7 +45,7 @@ namespace {
 
 /// What the threads of a server share.
 struct http_shared_state {
-  std::vector<std::string> names;
+  std::vector<std::string> names;  ///< The names that the Host header of a request may have.
   std::uint16_t admin_port = 0;
   std::uint16_t application_port = 0;
   http_server::handler on_request;
@@ -147,8 +147,10 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
       turn();
     }));
   }
-  /// Starts a turn at `time` or earlier, after which the owner must ask again. Each request moves
-  /// the deadline back, so the timer that is already set nearly always suffices.
+  /// Starts a turn at `time` or earlier, after which the owner must call this function again.
+  ///
+  /// Each request postpones the connection's deadline. An earlier timer is therefore left running,
+  /// which saves setting a new one for each request.
   void wake_by(time_point time) {
     if (time >= alarm_at_) return;
     alarm_at_ = time;
@@ -190,8 +192,10 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
     return is_readable_ && !has_input_ended && input.size() < read_bytes_max / 2;
   }
 
-  // All ready sockets are read before the first turn, which keeps the kernel's code and then the
-  // handler's code in the processor's caches (cohort scheduling).
+  /// Reads from the socket whenever it becomes readable, and then queues a turn.
+  ///
+  /// The thread thus reads all ready sockets before it runs the first turn. That keeps first the
+  /// kernel's code and then the handler's code in the processor's caches (cohort scheduling).
   kj::Promise<void> watch_input(socket_events& events) {
     return observer_.whenBecomesReadable().then([this, &events] {
       ++events.arrivals;
@@ -243,7 +247,8 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
     }
 
     const std::string_view bytes{buffer.data(), static_cast<std::size_t>(count)};
-    // A short read has emptied the socket, which saves the read that would fail with EAGAIN.
+    // After a short read, the socket is empty, so skip the next read, which would fail with EAGAIN.
+    // The exception is a client that has closed its side: the next read must find that end.
     is_readable_ = bytes.size() == size || observer_.atEndHint().orDefault(true);
     has_input_ended = bytes.empty();
 
@@ -317,12 +322,12 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
   std::string output_;
   std::size_t output_taken_ = 0;  ///< The bytes of `output_` that have gone to `piece_`.
   std::string piece_;             ///< The next bytes for the socket, encrypted if TLS is used.
-  std::optional<time_point> piece_due_at_;
-  bool is_readable_ = true;
-  bool is_writable_ = true;
-  bool is_woken_ = false;
+  std::optional<time_point> piece_due_at_;  ///< Set while the client has yet to take `piece_`.
+  bool is_readable_ = true;                 ///< False while a read would find nothing.
+  bool is_writable_ = true;                 ///< False while the kernel's send buffer is full.
+  bool is_woken_ = false;                   ///< True while a turn is queued.
   bool is_shut_down_ = false;
-  time_point alarm_at_ = time_point::max();
+  time_point alarm_at_ = time_point::max();  ///< When `alarm_` starts a turn.
   kj::Promise<void> alarm_ = nullptr;
   kj::TaskSet tasks_{*this};
 };
@@ -334,8 +339,10 @@ std::optional<login> login_of(const user_table& table, const http_request& reque
   return header == request.headers.end() ? request.client : table.log_in_by_header(header->second);
 }
 
-/// A browser adds a cached password and a client certificate to the requests of any page, even
-/// without a preflight. A page of another origin therefore counts only with its own bearer token.
+/// Removes the credentials that a browser may have added by itself.
+///
+/// A browser adds a cached password and a client certificate to the requests of any page. A page of
+/// another origin could thereby act as the user, so it counts only with its own bearer token.
 void drop_ambient_login(http_request& request) {
   request.client = {};
   constexpr std::string_view bearer = "Bearer ";
@@ -422,7 +429,8 @@ class http_connection final : private exchange_transport {
     if (stage_ == stage::lingering && has_waited_enough()) socket_.close();
 
     // The last request has no successor, so discard what the client still sends.
-    if (stage_ >= stage::responding && is_last_) socket_.input.clear();
+    const bool has_read_request = stage_ == stage::responding || stage_ == stage::lingering;
+    if (has_read_request && is_last_) socket_.input.clear();
     socket_.wake_by(deadline_);
   }
 
@@ -493,7 +501,8 @@ class http_connection final : private exchange_transport {
     auto& request = parsed.request;
     auto origin = check_origin(request, server_.node.get(), server_.uses_tls());
     cors_ = std::move(origin.cors);
-    // A preflight has no login, and so must not keep its connection.
+    // OPTIONS is a browser's CORS preflight. It carries no login, so it gets its response here,
+    // which also ends the connection.
     if (request.method == "OPTIONS") return origin.response;
 
     // Identify the client. The handler gets the login, but never the secret.
@@ -517,7 +526,8 @@ class http_connection final : private exchange_transport {
   }
 
   /// Sets the client of `request`, and counts the connection against the user's share. Returns the
-  /// response if the request is refused. A probe is never refused, and counts against no share.
+  /// response if the request is refused. A *probe*, such as a load balancer's request for /readyz,
+  /// needs no login. It is never refused, and counts against no share.
   std::optional<http_response> log_in(const user_directory& users, http_request& request) {
     if (is_open_to_all(request)) {
       request.client = login_of(*users.current(), request).value_or(login{});
@@ -543,12 +553,14 @@ class http_connection final : private exchange_transport {
   /// Returns false if the node has users and the client has sent only a probe so far.
   bool has_logged_in() const { return reading_ != table_.unauthenticated; }
 
-  /// Returns the phase to record for `state`. A probe must not gain the protection of a login.
+  /// Returns the phase to record for `state`. A client that has sent only a probe stays
+  /// `unauthenticated`, so that the table may still close it in favor of clients with a login.
   http_connection_table::phase phase_for(http_connection_table::phase state) const {
     return has_logged_in() ? state : reading_;
   }
 
-  /// Discards a body that finds no room.
+  /// Accounts for the body so far. If it finds no room, the rest is read and discarded, and the
+  /// request is refused at its end.
   void count_body(request_parser& parsed) {
     const auto stale_at = socket_.now() - server_.timeouts.progress;
     auto refusal = table_.admit_body(entry_, reading_, parsed.request, body_started_at_, stale_at);
@@ -650,7 +662,7 @@ class http_connection final : private exchange_transport {
     if (!is_stream_ && unsent_bytes() > 0) table_.update(entry_, phase_for(table_.responding));
   }
 
-  // An HTTP/1.0 client knows no chunks, so its stream ends with the connection (RFC 9112, 6.3).
+  /// An HTTP/1.0 client knows no chunks, so its stream ends with the connection (RFC 9112, 6.3).
   bool start_stream(http_response head) override {
     const std::string coding = form_.is_http_1_0 ? "" : "Transfer-Encoding: chunked\r\n";
     head = for_browser(std::move(head), cors_, form_.is_watch);
@@ -658,7 +670,8 @@ class http_connection final : private exchange_transport {
     return !form_.is_head;
   }
 
-  // Without the last, empty chunk, the client sees that the stream is truncated.
+  /// Only a finished stream gets the last, empty chunk. Without it, the client sees that the stream
+  /// is truncated.
   void send_chunks(std::string chunks, http_exchange::phase state) override {
     if (form_.is_http_1_0) {
       socket_.send(std::move(chunks));
@@ -674,7 +687,7 @@ class http_connection final : private exchange_transport {
   const std::shared_ptr<http_mailbox> mailbox_;  ///< The mailbox of the connection's thread.
   const std::string peer_;
   const http_port port_;
-  const login certificate_;
+  const login certificate_;  ///< The login from the client's certificate, if any.
   /// The connection's phase between responses: `unauthenticated` until a login, then `reading`.
   http_connection_table::phase reading_;
   client_socket socket_;
@@ -687,7 +700,7 @@ class http_connection final : private exchange_transport {
   bool is_stream_ = false;  ///< True once the table counts the connection as a stream.
   std::unique_ptr<request_parser> parser_;
   std::optional<http_response> refusal_;  ///< The response that waits for the end of the body.
-  http_headers cors_;
+  http_headers cors_;  ///< The CORS headers for the response to the current request.
   struct {
     bool is_head, is_watch, is_http_1_0;
   } form_{};  ///< What the current request says about the form of its response.
@@ -728,12 +741,13 @@ class connection_dispatcher {
       target.mailbox->post(adopt);
   }
 
-  /// Returns true if new connections must wait. No limit of the table
-  /// counts the sockets that a thread has yet to adopt or to close, so a flood could otherwise
-  /// take all descriptors while one thread waits for a core.
+  /// Returns true if new connections must wait in the kernel's backlog.
+  ///
+  /// The table's limits do not count the sockets that a thread has yet to adopt or to close. If
+  /// that thread gets no CPU time during a flood, these sockets could take all descriptors.
   bool is_behind() const {
-    // An adoption closes the displaced socket before it ends the transit. In the other order of
-    // the two readings, that socket could be missing from both.
+    // Read `in_transit_` first. Adopting a socket may mark another one as closed, and only then
+    // lowers `in_transit_`. In the opposite order, both readings could miss that step.
     const std::size_t in_transit = in_transit_;
     return in_transit + table_.count(table_.closed) >= http_pending_sockets_max * threads_.size();
   }
@@ -742,7 +756,7 @@ class connection_dispatcher {
   std::vector<socket_thread>& threads_;
   const http_connection_table& table_;
   std::size_t dispatched_ = 0;
-  std::atomic<std::size_t> in_transit_{0};
+  std::atomic<std::size_t> in_transit_{0};  ///< The sockets that their threads have yet to adopt.
 };
 
 /// The event loop of one socket thread. The loop serves its connections and runs the posted work
@@ -794,9 +808,10 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
  private:
   using observer = kj::UnixEventPort::FdObserver;
 
-  /// Lets the work items wait while requests keep arriving, but at most for one tick of KJ's timer.
-  /// The handler then submits larger batches, which cost all threads and nodes less for each
-  /// request.
+  /// Serves the sockets for as long as further requests keep arriving, but for at most 1 ms.
+  ///
+  /// The posted work items wait meanwhile. One of them submits the requests collected so far as a
+  /// batch, and a larger batch costs all threads and nodes less for each request.
   void serve_ready_sockets() {
     const auto deadline = timer_.now() + kj::MILLISECONDS;
     for (bool has_arrivals = true; has_arrivals && timer_.now() < deadline;) {

@@ -81,7 +81,8 @@ std::optional<link_rejection> peer_admission::check(hello received,
           node_->name};
   }
 
-  // Compare the Hello with the peer's earlier ones. Clearing the address skips its check.
+  // Compare the Hello with the peer's earlier ones, to detect a clone. If an unexpected address is
+  // tolerated, clear it, so that check_hello() does not reject it.
   const auto entry = peers_.find(sender);
   auto* history = entry == peers_.end() ? nullptr : &entry->second;
   const auto host = host_of(remote_address);
@@ -109,7 +110,8 @@ bool peer_admission::is_replaced(node_id peer) const {
   const auto* holder = directory_.find(peer);
   const auto version = peers_.at(peer).last_hello.view_version;
 
-  // The linked process cannot be the name's holder if its view is older than the holder's join.
+  // A name can pass to a new node, which then joins in some version of the view. If the linked
+  // process has announced an older view than that, it is the previous owner of the name.
   return holder != nullptr && version != 0 && version < holder->identity.joined_at;
 }
 
@@ -176,7 +178,9 @@ void peer_admission::on_link_up(node_id peer, const hello& accepted,
   history.last_hello = accepted;
   history.linked_host = host_of(remote_address);
 
-  // A node with an empty disk and an old file must not open the cluster's data to everybody.
+  // A node that has lost its disk knows only the users of its configuration file, which may allow
+  // anybody in. If the peer says that the cluster needs logins, refuse all clients until the
+  // cluster's users have arrived.
   if (accepted.restricts_clients && accepted.view_version != 0 && node_->access.settings)
     node_->access.users->await_cluster(user_role::none);
 
@@ -197,9 +201,10 @@ void peer_admission::report_rejection(const std::string& remote, std::string_vie
   count_rejection();
   const auto own_cluster = node_->identity->id();
 
-  // Only the node at a configured address can end this node's membership. An inbound connection may
-  // come from a test cluster that was recovered from a copy of a data directory. A view that is
-  // older than this node's view may predate a second join under the same name.
+  // If the peer says that this node was removed, stop, but only if the claim is reliable:
+  // - This node has dialed the peer. An inbound connection may come from a test cluster that was
+  //   recovered from a copy of a data directory, and so has the same cluster id.
+  // - The removal is newer than this node's view. Otherwise, the name may have joined again since.
   if (!dialed.empty() && reason.peer_cluster == own_cluster &&
       reason.removed_by_view > committed_version_of(*node_->view()))
     stop_as_former_member(*node_, reason.excluded);

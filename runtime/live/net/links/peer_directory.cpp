@@ -1,3 +1,7 @@
+// A peer can have an address from each of four *sources*: the configuration file, the cluster view,
+// a Raft log, and what the peer has said about itself. `entry::dialed` selects the source for the
+// next dial. A new address takes that place, and a failed dial passes it on to the next source.
+
 #include "runtime/live/net/links/peer_directory.hpp"
 
 #include "runtime/core/transport/tls_credentials.hpp"
@@ -13,7 +17,8 @@ peer_directory::peer_directory(const cluster_config& cluster, node_id self,
       self_(self),
       distrusted_(std::move(distrusted)),
       view_(std::make_shared<const cluster_view>()) {
-  // The other nodes of a received configuration only repeat an earlier view.
+  // A joined node has received its configuration from the cluster. The nodes in it only repeat an
+  // earlier view, so they do not count as addresses from the operator's file.
   if (cluster.is_received) return;
   for (const auto& each : cluster.nodes) configured_[each.name] = each;
 }
@@ -70,7 +75,8 @@ peer_directory::entry& peer_directory::add(const std::string& name) {
   return position->second;
 }
 
-/// Dials a new address next, unless the address only completes what the node knew at its start.
+/// Records the address that the source `origin` gives for a peer. If the address is news, the next
+/// dial uses it. The first address from the view or the log is no news if the file has given one.
 void peer_directory::set_address(entry& of, source origin, const std::string& text) {
   const auto parsed = parse_endpoint(text);
   if (!parsed || of.addresses[origin] == *parsed) return;
@@ -122,7 +128,8 @@ endpoint peer_directory::dial_address(node_id node) const {
   for (std::size_t step = 0; step < source_count; ++step) {
     const auto origin = (known.dialed + step) % source_count;
     const auto& address = known.addresses[origin];
-    // A copied log may have addresses of the original cluster that the view does not list.
+    // Distrusted addresses mean that this node may run on a copy of another cluster's data. Its log
+    // may then name further nodes of that cluster, which must not be dialed either.
     if (!address || (origin == from_log && !distrusted_->empty())) continue;
     // The operator has written the file for this cluster, so its addresses are always trusted.
     if (origin == from_file || !distrusted_->contains(to_string(*address))) return *address;

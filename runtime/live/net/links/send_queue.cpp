@@ -21,13 +21,18 @@ bool is_urgent(const frame& f) {
 
 }  // namespace
 
-/// Returns true if a frame of `bytes` may be queued, and then counts it against the reserve if
-/// needed.
+/// Returns true if a frame of `bytes` may be queued. May count it against the reserve.
 ///
-/// A peer gets half of what the other peers and buffers leave, so that any number of slow peers
-/// fit. However scarce memory is, the peers together keep a quarter of their bound for replication
-/// windows. The last frame may overshoot, so a frame of any size passes once the queue has drained.
-/// Small frames, such as votes, then use a reserve, which each written byte refills.
+/// One slow peer must not take the memory of all others. So a peer may queue frames only while it
+/// holds less than the largest of three allowances:
+/// 1. Half of the memory that the other peers and buffers leave. Any number of slow peers then fit.
+/// 2. Half of what the other peers leave of the *windows*, a quarter of the bound for all links.
+///    Replication thus goes on, however scarce memory is.
+/// 3. A small fixed amount, the *reserve*.
+///
+/// The new frame itself does not count, so a frame of any size up to `bytes_max_` passes once the
+/// queue has drained. Beyond the allowances, small frames such as votes may use the reserve once
+/// more. Each written byte refills it.
 bool send_queue::admit(std::size_t bytes) {
   constexpr std::size_t small_frame_bytes_max = 4u << 10;
   const auto own = inflight_.bytes();

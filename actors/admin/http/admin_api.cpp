@@ -124,9 +124,11 @@ result<submit_options> parse_submit_options(const http_request& request,
   return options;
 }
 
-/// In a leaderless service, a level in `reads` selects R, and the request may still write. The
-/// default is this node's configured level, even if the request is forwarded to a node with another
-/// setting.
+/// Adjusts `options` for a leaderless service. There, a level in `reads` only selects how many
+/// replicas are read, so it does not make the request read-only.
+///
+/// Without a level, the request gets this node's `configured` level. It keeps that level even if it
+/// is forwarded to a node with another setting.
 void adapt_to_leaderless(submit_options& options, const read_policy& configured) {
   if (options.reads.mode != read_policy::kind::configured) {
     options.read_only = false;
@@ -316,8 +318,12 @@ std::vector<route> admin_api::cluster_routes() const {
   constexpr auto upgrade = boolean_parameter("new_tables");
   constexpr auto changes_access = route::own_audit | route::changes_rights;
   const auto text = Schema::from<message::SharedText>();
-  const auto apply = [](const routed_request& call) { replace_settings(call, false); };
-  const auto dry_run = [](const routed_request& call) { replace_settings(call, true); };
+  const auto apply = [](const routed_request& call) {
+    replace_settings(call, /*only_checks=*/false);
+  };
+  const auto dry_run = [](const routed_request& call) {
+    replace_settings(call, /*only_checks=*/true);
+  };
   const auto lead = std::bind_front(&admin_api::transfer_leaders, this);
   // clang-format off
   return {

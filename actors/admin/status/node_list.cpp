@@ -227,14 +227,16 @@ class node_list_writer {
 
     // Without a majority of the previous replicas, the move waits for them. Otherwise, it can wait
     // only for the new ones.
-    const auto is_absent = [this](node_id each) { return !names_of({each}, true).empty(); };
+    const auto is_absent = [this](node_id each) {
+      return !names_of({each}, /*only_unreachable=*/true).empty();
+    };
     const bool lacks_majority =
         2 * std::ranges::count_if(row.previous, is_absent) >= std::ssize(row.previous);
     return lacks_majority && !row.previous.empty() ? row.previous : row.joining;
   }
 
-  /// Names a node of `row` that reports an obstacle and lacks the assignment, or returns an empty
-  /// string.
+  /// Returns why a node of `row` has not learned that assignment yet, or an empty string. The text
+  /// is the reason of the node's first notice that is more than a warning.
   std::string view_obstacle(const assignment& row) const {
     for (const auto& node : health_.nodes) {
       const bool has_older_view = node.status && node.status->getViewVersion() < row.version;

@@ -36,8 +36,7 @@
 
 namespace understudy {
 
-/// Each connection is in one of three queues. A connection gets a new serial number on entering a
-/// queue, so each queue is ordered by age, and epoll events from an earlier queue match nothing.
+/// Owns the thread and all unfinished connections. Only that thread touches the queues.
 class tls_acceptor::worker {
  public:
   worker(node_ptr node, std::vector<owned_socket> listeners, options settings)
@@ -92,6 +91,8 @@ class tls_acceptor::worker {
     return std::chrono::seconds{used.tv_sec} + duration{used.tv_nsec};
   }
 
+  // -- The loop
+
   void run() {
     node_->ports.threads->add_this_thread(options_.protocol + "_tls");
     std::array<epoll_event, 256> events;
@@ -123,7 +124,8 @@ class tls_acceptor::worker {
     }
   }
 
-  /// No event announces room in the account, so waiting clients are tried each `retry_interval`.
+  /// Returns how many handshakes may be in `begun_`, given the current memory limit. No event
+  /// announces that the limit has grown, so waiting clients are tried each `retry_interval`.
   std::size_t begun_max() const {
     return std::clamp<std::size_t>(memory_.limit() / tls_channel::handshake_memory_bytes, 1,
                                    begun_handshakes_max);
@@ -163,6 +165,8 @@ class tls_acceptor::worker {
     if (watch(client.connection.socket.get(), serial, events))
       target.emplace(serial, std::move(client));
   }
+
+  // -- Accepting and sorting connections
 
   /// Accepts a batch of connections. Without room, the connections stay in the kernel's backlog.
   /// Returns false if the caller must try again, because no event will announce the backlog.
@@ -246,6 +250,8 @@ class tls_acceptor::worker {
       count("abandoned");
   }
 
+  // -- Handshakes
+
   /// Runs handshake steps until the budget is used up.
   void serve_handshakes() {
     for (auto start = now(); budget_.delay(start) == duration::zero(); start = now()) {
@@ -291,10 +297,12 @@ class tls_acceptor::worker {
   }
 
   /// Closes the oldest begun handshake for the waiting client `next`, and returns true on success.
+  ///
   /// Clients that stall must not block the port, but a slow machine that opens thousands of
-  /// connections must not displace its own handshakes. Displacing is therefore slow, and only for
-  /// clients that arrived after `begun_` had filled up, or whose address differs from that of an
-  /// overdue handshake.
+  /// connections must not displace its own handshakes. So at most one handshake is closed per
+  /// `retry_interval`, and only in two cases:
+  /// - `next` arrived after `begun_` had filled up.
+  /// - The oldest handshake has used up its grace period, and comes from another address.
   bool displace_begun(const pending& next) {
     const bool is_stalled_by_other =
         next.source != begun_.begin()->second.source && is_overdue(begun_, begun_grace_period);
@@ -308,7 +316,7 @@ class tls_acceptor::worker {
   }
 
   /// Processes the client's next bytes. Returns true if the handshake needs more bytes. Otherwise
-  /// the caller must discard `client`.
+  /// the connection has been handed over, rejected or lost, and the caller must discard `client`.
   bool advance(pending& client) {
     auto& [socket, channel, plaintext, identity] = client.connection;
     const auto received = ::recv(socket.get(), buffer_.data(), buffer_.size(), 0);
@@ -369,6 +377,8 @@ class tls_acceptor::worker {
       return "the certificate names the unknown user " + named->user + "; check `users list`";
     return "the certificate belongs to a removed user " + named->user + "; run `certs user`";
   }
+
+  // -- Closing and reporting
 
   /// Starts a lingering close, because a reset could make the client lose the alert or the reply.
   void reject(pending client) {
@@ -432,8 +442,9 @@ class tls_acceptor::worker {
   queue begun_;    ///< The connections that have OpenSSL's state.
   std::deque<std::uint64_t> resumable_;  ///< The connections in `begun_` that have new bytes.
   std::uint64_t last_serial_ = listener_serial;
-  bool has_backlog_ = false;
-  time_point full_since_, displaced_at_;
+  bool has_backlog_ = false;  ///< True if a listener may hold connections to accept.
+  time_point full_since_;     ///< When a handshake last took a free place in `begun_`.
+  time_point displaced_at_;   ///< When displace_begun() last closed a handshake.
   handshake_budget budget_;
   log_limiter logged_;
   std::array<char, 16u << 10> buffer_{};

@@ -1,3 +1,11 @@
+// The harness stands on both sides of the tested actor. The test sends it requests through call(),
+// and the actor's own calls arrive at start_call() and start_watch(). These pass them to probes,
+// which are the test's stand-ins for other receivers.
+//
+// Everything runs on the test's thread. Each public function enters the simulation through
+// run_simulation(), and returns once the actors are idle. A callback of the test may call such a
+// function while the simulation is running already. `is_running_` tells the two cases apart, and in
+// the second the function only posts its message.
 #include "actors/testkit/actor_harness.hpp"
 
 #include "actors/application/calls/actor_proxy.hpp"
@@ -46,12 +54,15 @@ class lone_singleton_host final : public actor_host {
   bool drains_requests() const override { return true; }
 };
 
-/// Without an application, an empty key may be the address of a singleton, and so passes.
+/// Throws `rejected` if the key of `to` is invalid. An empty key passes: it is the address of a
+/// singleton, and the harness has no application that could tell which receivers are singletons.
 void check_address(const call_address& to) {
   if (!to.key.empty()) check_entity_key(to.key);
 }
 
 }  // namespace
+
+// -- Starting the actor
 
 actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> object,
                              const alone_options& options)
@@ -62,7 +73,7 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
       simulation_(std::make_unique<simulation>(simulation_options{.nodes = {node_}},
                                                spawn_scripted_nodes)) {
   set_job_duration(options.job_duration);
-  for (const auto& name : options.other_nodes) set_reachable(name, true);
+  for (const auto& name : options.other_nodes) set_reachable(name, /*is_reachable=*/true);
 
   // Start the parts of a node that the actor depends on.
   auto& host = simulation_->node(node_);
@@ -77,7 +88,8 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
   if (dynamic_cast<connection*>(object.get()) != nullptr) connect();
   run_simulation([&] {
     host.spawn([&](caf::actor_system& system, const node_ptr& context) {
-      return tested_ = spawn_tested_actor(system, context, std::move(object), options);
+      tested_ = spawn_tested_actor(system, context, std::move(object), options);
+      return tested_;
     });
   });
 }
@@ -137,6 +149,8 @@ caf::actor actor_harness::spawn_tested_actor(caf::actor_system& system, const no
 
 actor_harness::~actor_harness() = default;
 
+// -- What the test does to the actor
+
 std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
                                                 std::shared_ptr<capnp::MessageBuilder> body,
                                                 std::chrono::milliseconds timeout) {
@@ -153,6 +167,7 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
   auto& host = simulation_->node(node_);
   const auto send = [&] {
     const auto proxy = host.context()->registry->find(actor_proxy_key());
+    // The outcome is handed to the proxy as a task, so that the call completes inside an actor.
     const auto complete = [result, to = proxy.address()](const call_outcome& ended) {
       post(caf::actor_cast<caf::actor>(to), task{[result, ended] { result->complete(ended); }});
     };
@@ -195,6 +210,8 @@ void actor_harness::stop() {
   });
 }
 
+// -- The actor's own calls and watches, which go to probes
+
 std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
   auto result = std::make_shared<call_state>();
 
@@ -218,10 +235,14 @@ std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
                                : call_outcome::rejected(message::Reason::FAILED, content, code));
     });
   };
+
+  // Show the request to the probe. A read of the state has no body, and so appears as `Empty`.
   const auto body = request.body ? request.body->getRoot<capnp::AnyPointer>().asReader()
                                  : capnp::AnyPointer::Reader{};
   const auto type = request.body ? request.type : capnp::Schema::from<message::Empty>();
   const auto probed = std::make_shared<probed_message>(type, body, "", respond);
+
+  // If the test lets the attempt fail, the actor cannot know whether the request was executed.
   probed->on_failure = [this, result](const std::string& text) {
     run_in_actor([result, text] {
       result->complete({outcome_kind::unknown, message::Reason::UNREACHABLE, text});
@@ -260,6 +281,8 @@ void actor_harness::schedule_timeout(const std::shared_ptr<call_state>& call,
                                " ms: the probe has not responded"};
   node.ports.clock->after(timeout, tested_, task{[call, ended] { call->complete(ended); }});
 }
+
+// -- Running the simulation
 
 void actor_harness::run_in_actor(std::function<void()> f) {
   const auto send = [&] { post(tested_, task{f}); };

@@ -1,3 +1,7 @@
+// The simulation calls check_replica() for each replica that an event has changed. In this file,
+// `view` is what the replica reports now, `previous` is what the checker has kept from its last
+// check of that replica, and `group` is what it knows about all replicas of the partition. A digest
+// is a hash, which stands in for an entry or for a set of records.
 #include "actors/testkit/cluster_invariants.hpp"
 
 #include <algorithm>
@@ -30,7 +34,12 @@ std::optional<std::string> cluster_invariants::check_replica(const std::string& 
 
   // The commit index may be lower after a restart, so a reopened replica starts a new record.
   if (previous.start_count != start_count || previous.opened_at != view.opened_at)
-    previous = {node, start_count, view.opened_at, view.epoch, view.commit_index, 0, time, {}};
+    previous = {.node = node,
+                .start_count = start_count,
+                .opened_at = view.opened_at,
+                .epoch = view.epoch,
+                .commit = view.commit_index,
+                .checked_at = time};
 
   // While the replica runs, its epoch and its commit index never decrease.
   if (view.epoch < previous.epoch)
@@ -40,6 +49,8 @@ std::optional<std::string> cluster_invariants::check_replica(const std::string& 
     return "the replica's commit went back from " + std::to_string(previous.commit.value) + " to " +
            std::to_string(view.commit_index.value);
   previous.epoch = view.epoch;
+
+  // Remember the voters, which last_known_voters() also reports while this node is down.
   const auto voters = view.members.first(view.voters);
   if (!std::ranges::equal(previous.voters, voters))
     previous.voters.assign(voters.begin(), voters.end());
@@ -47,7 +58,8 @@ std::optional<std::string> cluster_invariants::check_replica(const std::string& 
   // Each epoch has one leader, and a deposed leader steps down in time.
   if (view.role == "leader")
     if (auto violation = check_leader(group, node, view)) return violation;
-  // A test client can cause checks on a paused node.
+  // A paused node handles no events, but a test client can still cause a check of it. The leader
+  // cannot step down while it is paused, so this time must not count against it.
   if (paused) previous.checked_at = time;
   if (auto violation = check_stale_leader(group, previous, view, time)) return violation;
 
@@ -60,7 +72,11 @@ std::optional<std::string> cluster_invariants::check_convergence(group_state& gr
                                                                  replica_state& previous,
                                                                  const inspected_replica& view,
                                                                  const inspectable& replica) {
-  if (view.role == "merging") return std::nullopt;  // The records are ahead of the entries.
+  // A merging replica already holds records whose entries it does not count as applied yet, so its
+  // records cannot be compared.
+  if (view.role == "merging") return std::nullopt;
+
+  // The last check has covered this set of entries.
   if (previous.entries == view.entries_digest) return std::nullopt;
   previous.entries = view.entries_digest;
 
@@ -79,6 +95,7 @@ std::optional<std::string> cluster_invariants::check_convergence(group_state& gr
 std::optional<std::string> cluster_invariants::check_leader(group_state& group,
                                                             const std::string& node,
                                                             const inspected_replica& view) {
+  // The first node that is seen to lead an epoch is the only one that may ever lead it.
   const auto known = group.leaders.find(view.epoch);
   if (known == group.leaders.end()) {
     if (view.elected_after_loss) discard_lost_entries(group, view);
@@ -106,9 +123,12 @@ std::optional<std::string> cluster_invariants::check_stale_leader(const group_st
          std::to_string(group.leaders.rbegin()->first.value);
 }
 
-/// Drops the entries that no voter has committed any longer. All voters voted after their last
-/// restart, so the new `leader` has every entry that one of them still had committed. An entry
-/// that only a learner has kept is lost.
+/// Forgets the committed entries that a power loss has legitimately destroyed, so that the new
+/// `leader` may commit other entries at their indexes.
+///
+/// The leader has needed the votes of all voters, and each of them has voted after its last
+/// restart. The leader therefore has every entry that some voter still has committed, and those
+/// entries must survive. An entry that only a learner has kept is lost.
 void cluster_invariants::discard_lost_entries(group_state& group, const inspected_replica& leader) {
   log_index surviving_commit;
   for (const auto& replica : group.replicas)

@@ -1,3 +1,10 @@
+// A cluster view is the versioned list of the nodes and of the places of all replicas. The
+// controller changes it on an operator's command, and then moves replicas until they match the
+// plan.
+//
+// Faults may lose a command or its reply. Like a person, this operator therefore repeats each
+// command, through one node after the other, until the view shows its effect (repeat()).
+// check_views() runs after every event, and also keeps the newest view up to date.
 #include "actors/testkit/elastic_operator.hpp"
 
 #include "actors/cluster/metadata/founder.hpp"
@@ -56,7 +63,7 @@ void elastic_operator::join(const std::string& name, const std::string& zone, bo
   repeat(
       [joining](message::ClusterCommand::Builder command) {
         auto request = command.initJoin();
-        write_node(joining, 1, request.initNode());
+        write_node(joining, /*priority=*/1, request.initNode());
         request.setAttemptId(joining.id.value);
       },
       [this, &added] {
@@ -85,14 +92,17 @@ void elastic_operator::set_membership(const std::string& name, node_membership n
 void elastic_operator::take_node_changes(fault_plan& plan) {
   std::erase_if(plan.faults, [this](const fault& each) {
     if (!changes_nodes(each.kind)) return false;
+    // `current_leader` is resolved only by the fault player, which never sees these faults.
     if (std::ranges::count(each.nodes, current_leader) > 0)
       sim_.fail("a join or removal must name its nodes: " + to_string(each));
+
+    // At the time of the fault, remove each node, or add it unless it has joined earlier.
     sim_.after(each.at, [this, each] {
       for (const auto& name : each.nodes)
         if (each.kind == fault_kind::remove)
           set_membership(name, node_membership::leaving);
         else if (std::ranges::count(sim_.nodes(), name) == 0)
-          join(name, {}, false);
+          join(name, /*zone=*/{}, /*as_witness=*/false);
     });
     return true;
   });
@@ -122,7 +132,7 @@ std::string elastic_operator::describe_pending_work() {
   metadata::absences absent;
   for (const auto& each : newest_->nodes) {
     const auto& context = sim_.node(each.name).context();
-    if (!context) absent[each.id] = 0;
+    if (!context) absent[each.id] = 0;  // The node is down, and has been absent for 0 ms.
     if (context && context->view()->version != newest_->version)
       return each.name + " has an older view";
     if (each.membership == node_membership::leaving) return each.name + " has not left";
@@ -167,6 +177,8 @@ std::optional<std::string> elastic_operator::check_views() {
 
 std::optional<std::string> elastic_operator::check_view(sim::node& host, const view_ptr& current) {
   if (current->version > newest_->version) newest_ = current;
+
+  // A provisional view is one that has not been committed, so nodes may still differ in it.
   if (current->is_provisional) return std::nullopt;
   const auto subject = "version " + std::to_string(current->version) + " of the cluster view";
 

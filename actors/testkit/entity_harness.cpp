@@ -1,3 +1,18 @@
+// An entity never acts on the outside world directly. Its handlers write hidden records next to its
+// state: one for each outgoing message, effect, timer, procedure, late reply and dead letter. On a
+// node, the relay and other actors see these records once they are committed, and carry them out.
+// Here the class `partition` does that, in these steps:
+//
+// 1. entity_harness::call() runs a handler through the production dispatcher (execute()).
+// 2. on_put() sees each hidden record that the handler writes, and queues the work for it. Work
+//    that takes no time is a "delivery". Timers and procedures wait for their due time.
+// 3. settle() runs the queued work, which may run further handlers, until nothing is left.
+// 4. A message or an effect for another receiver goes to a probe, which is the test's stand-in for
+//    that receiver. The probe's response goes back to the entity as an answer.
+//
+// A request is "open" if its handler has returned without a reply, and will reply later. A "ticket"
+// is the number by which the sender of such a request can cancel it. A dead letter is work that has
+// failed for good. A node would keep it for an operator, but the harness fails the test.
 #include "actors/testkit/entity_harness.hpp"
 
 #include "runtime/entity/builtin_requests.hpp"
@@ -17,6 +32,16 @@ namespace {
 
 using entities::section;
 using entities::stored_message;
+
+/// A node gives each piece of background work its own id. The harness runs one piece at a time, and
+/// uses this id for all of them.
+constexpr work_id harness_work_id = 1;
+
+/// The due time of a timer or procedure that is not scheduled.
+constexpr std::int64_t never_due_ms = INT64_MAX;
+
+/// The initial size of the small messages that the harness builds. They grow as needed.
+constexpr unsigned small_message_words = 64;
 
 /// The records of the partition. Tells the harness about each hidden record that is written.
 class observed_records final : public record_view {
@@ -42,7 +67,9 @@ class observed_records final : public record_view {
   }
   std::int64_t now_ms() const override { return time_ms; }
 
-  std::int64_t time_ms = 1'767'225'600'000;  // 2026-01-01T00:00:00Z
+  /// The current time, which only the test advances. It starts at 2026-01-01T00:00:00Z.
+  std::int64_t time_ms = 1'767'225'600'000;
+  /// Is called after each write of a hidden record. `is_new` is false if the key had a record.
   std::function<void(const entities::hidden_key&, const std::string& value, bool is_new)> on_put;
 
  private:
@@ -51,6 +78,8 @@ class observed_records final : public record_view {
 
 }  // namespace
 
+/// The one partition of the harness. It holds the entity's records, and does for them what a node
+/// would do.
 class entity_harness::partition final : public entities::dispatch_environment {
  public:
   partition(receiver_info type, std::string entity_key)
@@ -58,6 +87,8 @@ class entity_harness::partition final : public entities::dispatch_environment {
     check_entity_key(key);
     records.on_put = std::bind_front(&partition::on_put, this);
   }
+
+  // -- What the dispatcher asks of its node
 
   const std::string& service_name() const override { return service_; }
   entities::dispatch_limits limits() const override { return {}; }
@@ -76,7 +107,8 @@ class entity_harness::partition final : public entities::dispatch_environment {
                                             std::string_view) const override {
     return 0;
   }
-  /// Unlike a node, the harness shows the text of a bug.
+  /// Returns the rejection for the exception that is being handled. A node would hide the text of
+  /// an unexpected exception from the caller, but a test needs that text.
   rejection explain_exception(const handler_info&, capnp::AnyPointer::Reader) override {
     auto cause = rejection_from_exception();
     if (cause.reason == message::Reason::MALFORMED) cause.reason = message::Reason::INTERNAL_ERROR;
@@ -86,6 +118,8 @@ class entity_harness::partition final : public entities::dispatch_environment {
     if (auto* line = std::get_if<entities::log_line>(&report)) log_lines.push_back(line->text);
   }
 
+  // -- Running the entity
+
   /// Runs `request(dispatcher&)`, and fails the test if that has stored a dead letter.
   template <class Request>
   void execute(Request request) {
@@ -94,8 +128,10 @@ class entity_harness::partition final : public entities::dispatch_environment {
     if (!dead_letter_.empty()) throw std::runtime_error{std::exchange(dead_letter_, {})};
   }
 
-  /// Runs the queued deliveries and everything that is due until `end_ms`, unless a caller is
-  /// already doing that.
+  /// Runs all queued deliveries, and all timers and procedures that are due until `end_ms`.
+  ///
+  /// A probe may respond from inside this loop, and each response calls settle() again. That inner
+  /// call returns at once, because the outer loop will find the new work.
   void settle(std::int64_t end_ms) {
     if (is_settling_) return;
     is_settling_ = true;
@@ -128,13 +164,16 @@ class entity_harness::partition final : public entities::dispatch_environment {
   /// Runs the deliveries, and the procedures that they start, but no timer.
   void settle() { settle(INT64_MIN); }
 
+  // -- Reading the records
+
   std::size_t count_records(section part) { return hidden.names(part, "", "", SIZE_MAX).size(); }
   entities::stored_record<message::EntitySummary> summary() {
     return entities::stored_record<message::EntitySummary>{
         hidden.get(section::summary, entities::owner_name(entity.name, key))};
   }
+  /// Returns a reader for a copy of the record `bytes`. The copy lives as long as the partition.
   capnp::AnyPointer::Reader keep(const record_bytes& bytes) {
-    auto copy = copies_.emplace_back(64).getRoot<capnp::AnyPointer>();
+    auto copy = copies_.emplace_back(small_message_words).getRoot<capnp::AnyPointer>();
     if (bytes) copy.set(*entities::stored_record<capnp::AnyPointer>{*bytes});
     return copy.asReader();
   }
@@ -142,25 +181,31 @@ class entity_harness::partition final : public entities::dispatch_environment {
   const receiver_info entity;
   const std::string key;
   observed_records records;
-  entities::outbox hidden{*this, records};
+  entities::outbox hidden{*this, records};  ///< Reads and writes the hidden ones of `records`.
   probe_table probes;
   std::map<std::string, std::shared_ptr<call_state>> open_calls;  ///< By the id of the request.
-  std::size_t awaited_answers = 0;                                ///< From the probes of entities.
+  /// The number of messages that are at a probe, and whose answer the entity still expects.
+  std::size_t awaited_answers = 0;
   std::vector<std::string> log_lines;
 
  private:
+  // -- Reacting to hidden records
+
   /// Does what a node does once a hidden record is committed. The work is only queued here, because
   /// the handler that writes the record is still running.
   void on_put(const entities::hidden_key& at, const std::string& value, bool is_new) {
     const std::string name{at.name};
     switch (at.section) {
       case section::message:
+        // An outgoing message leaves the outbox, and goes to its receiver.
         deliveries_.push_back([this, name, value] {
           hidden.erase(section::message, name);
           deliver(value);
         });
         break;
       case section::effect:
+        // Only a new effect starts here. start_attempt() itself queues the attempt after a failed
+        // one.
         if (is_new) deliveries_.push_back([this, name] { start_attempt(name); });
         break;
       case section::timer:
@@ -190,19 +235,26 @@ class entity_harness::partition final : public entities::dispatch_environment {
                                            .code = kept->getErrorCode()});
   }
 
-  /// A replaced or cancelled timer stays in `due_`, and the dispatcher ignores it.
+  /// Queues the timer or procedure `name`, whose record is `work`. A procedure that is due already
+  /// counts as a delivery, and so runs although the test does not advance the time.
+  ///
+  /// Nothing is ever removed from `due_` early. If the entity replaces or cancels a timer, the old
+  /// entry still fires, and the dispatcher ignores it.
   void schedule(const std::string& name, message::StoredMessage::Reader work) {
     if (work.hasJob() && work.getDueMillis() <= records.time_ms)
       deliveries_.push_back(
           [this, name] { execute([&](auto& handlers) { handlers.fire(name); }); });
-    else if (work.getDueMillis() != INT64_MAX)
+    else if (work.getDueMillis() != never_due_ms)
       due_.emplace(work.getDueMillis(), name);
   }
 
   /// Records the text with which execute() fails the test.
   void describe_dead_letter(message::StoredMessage::Reader letter) {
-    if (letter.getStep() == entities::no_function)
-      return;  // finished() has shown the abandoned flow.
+    // An abandoned flow leaves a dead letter too. That is no failure of the test, because the
+    // entity has learned of it in its finished() function.
+    if (letter.getStep() == entities::no_function) return;
+
+    // Only the work of the application's own handlers has a type that the text could name.
     if (!entities::is_for_program(letter)) {
       dead_letter_ = "the entity would get a dead letter: " + std::string{letter.getFailure()};
       return;
@@ -217,16 +269,23 @@ class entity_harness::partition final : public entities::dispatch_environment {
                    " would become a dead letter: " + letter.getFailure().cStr();
   }
 
+  // -- Delivering messages and effects
+
+  /// Returns the type of the body of `work`, which the entity either handles or has sent.
   capnp::StructSchema schema_of(message::StoredMessage::Reader work) const {
     const auto* handler = entity.find(work.getType());
     return handler != nullptr ? handler->request : schemas_.at(work.getType());
   }
-  /// A probe's reply is of whatever type the answer handler expects.
+  /// Returns the id of the type that the entity expects as the reply to `sent`, or 0 if it has no
+  /// answer handler for it. A probe has no handler that would declare a reply type, so the harness
+  /// labels the probe's reply with this one.
   std::uint64_t expected_reply_type(message::StoredMessage::Reader sent) const {
     const auto* handler = entity.find(sent.getType(), /*is_answer=*/true);
     return handler == nullptr ? 0 : handler->reply.getProto().getId();
   }
 
+  /// Hands `sent` to the probe of its receiver. The test later calls `respond` by replying or
+  /// rejecting, or `fail` by failing the attempt of an effect.
   void show_to_probe(message::StoredMessage::Reader sent, probed_message::response_handler respond,
                      std::function<void(const std::string&)> fail = {}) {
     const auto to = sent.getReceiver();
@@ -234,11 +293,15 @@ class entity_harness::partition final : public entities::dispatch_environment {
         schema_of(sent), *entities::stored_record<capnp::AnyPointer>{sent.getBody()},
         "alone-" + std::to_string(sent.getNumber()), std::move(respond));
     shown->on_failure = std::move(fail);
+
+    // Keep the request, so that a cancellation can find it by its ticket.
     if (may_be_cancelled(sent))
       probed_requests_[sent.getTicket()] = {shown, entities::edited_copy(sent, [](auto) {})};
     probes.at({classes_.at(to.getName()), std::string{text_of(to.getKey())}})->receive(shown);
   }
 
+  /// Returns true if `sent` is a request to an entity whose handler may keep it open. Only such a
+  /// request can still be waiting when its sender cancels it.
   bool may_be_cancelled(message::StoredMessage::Reader sent) const {
     return sent.getTicket() != 0 && !entities::is_effect(sent) &&
            open_types_.contains(sent.getType());
@@ -262,7 +325,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
     const bool is_for_self = sent->getReceiver().getName().cStr() == entity.name &&
                              text_of(sent->getReceiver().getKey()) == key;
     if (is_for_self) {
-      execute([&](entities::dispatcher& handlers) { handlers.handle(1, *sent); });
+      execute([&](entities::dispatcher& handlers) { handlers.handle(harness_work_id, *sent); });
     } else if (entities::is_cancellation(*sent)) {
       cancel_at_probe(sent->getTicket());
     } else {
@@ -274,7 +337,8 @@ class entity_harness::partition final : public entities::dispatch_environment {
     }
   }
 
-  /// Passes a probe's response to the stored message `bytes` back to the entity.
+  /// Passes a probe's response to the stored message `bytes` back to the entity. `content` is the
+  /// reply if `is_done` is true, and otherwise the text of a rejection with the error code `code`.
   void on_probe_response(const std::string& bytes, bool is_done, const std::string& content,
                          const std::string& code) {
     const stored_message answered{bytes};
@@ -288,10 +352,11 @@ class entity_harness::partition final : public entities::dispatch_environment {
     execute([&](entities::dispatcher&) {
       // A rejection that no handler receives becomes a dead letter.
       if (!answered->getWantsAnswer()) {
-        if (!is_done) (void)hidden.add_dead_letter(1, *answered, content);
+        if (!is_done) (void)hidden.add_dead_letter(harness_work_id, *answered, content);
         return;
       }
 
+      // Otherwise store the answer as a message to the entity, which settle() then delivers.
       --awaited_answers;
       hidden.answer(*answered, [&](message::StoredMessage::Builder answer) {
         if (is_done)
@@ -343,17 +408,22 @@ class entity_harness::partition final : public entities::dispatch_environment {
   const std::string service_ = "alone";
   std::map<std::string, const char*> classes_;  ///< The class ids of the receivers, by name.
   std::map<std::uint64_t, capnp::StructSchema> schemas_;  ///< Of the sent messages, by type id.
-  std::set<std::uint64_t> open_types_;  ///< The sent types whose handlers take a responder.
-  /// The requests of these types that probes hold, with their records, by ticket.
+  /// The ids of the sent types whose handlers may keep a request open.
+  std::set<std::uint64_t> open_types_;
+  /// The requests of these types that wait at a probe, by ticket. Each has the message that the
+  /// probe sees, and a copy of the stored record.
   std::map<std::uint64_t, std::pair<std::shared_ptr<probed_message>, std::string>> probed_requests_;
+  /// The work that takes no time, in the order in which it runs.
   std::deque<std::function<void()>> deliveries_;
   /// The scheduled_name() of each timer and procedure, by due time and then in the order of their
   /// setting.
   std::multimap<std::int64_t, std::string> due_;
-  std::deque<capnp::MallocMessageBuilder> copies_;
-  std::string dead_letter_;  ///< Describes a dead letter of the running request.
-  bool is_settling_ = false;
+  std::deque<capnp::MallocMessageBuilder> copies_;  ///< The copies that keep() has made.
+  std::string dead_letter_;   ///< Describes a dead letter of the running request.
+  bool is_settling_ = false;  ///< True while the loop of settle() runs.
 };
+
+// -- The functions of the harness
 
 entity_harness::entity_harness(receiver_info entity, std::string key) {
   if (const auto valid = validate_parts(entity); !valid)
@@ -366,6 +436,8 @@ entity_harness::~entity_harness() = default;
 std::shared_ptr<call_state> entity_harness::call(std::uint64_t type, capnp::AnyPointer::Reader body,
                                                  const principal& caller) {
   auto& self = *partition_;
+
+  // Waiting for the result does nothing, because only the test advances the time.
   auto result = std::make_shared<call_state>([](call_state&) {});
   const auto request = entities::make_invoke({.entity = self.entity.name,
                                               .key = self.key,
@@ -375,7 +447,7 @@ std::shared_ptr<call_state> entity_harness::call(std::uint64_t type, capnp::AnyP
                                               .accepts_late_reply = true});
 
   // The handler replies at once, or keeps the request open, or rejects it.
-  capnp::MallocMessageBuilder reply{64};
+  capnp::MallocMessageBuilder reply{small_message_words};
   try {
     self.execute([&](entities::dispatcher& handlers) {
       handlers.invoke(request->getRoot<message::Invoke>(), reply);
@@ -396,7 +468,7 @@ bool entity_harness::cancel(const std::shared_ptr<call_state>& call) try {
   auto& self = *partition_;
   const auto open =
       std::ranges::find_if(self.open_calls, [&](const auto& each) { return each.second == call; });
-  if (open == self.open_calls.end()) return true;
+  if (open == self.open_calls.end()) return true;  // The call has ended already.
 
   // A cancellation resumes the open request, in the name of its original caller.
   const stored_message stored{self.hidden.get(
@@ -408,11 +480,12 @@ bool entity_harness::cancel(const std::shared_ptr<call_state>& call) try {
   auto invoke = request->getRoot<message::Invoke>();
   invoke.setCaller(stored->getRequest().getCaller());
   invoke.setCancels(true);
-  capnp::MallocMessageBuilder reply{64};
+  capnp::MallocMessageBuilder reply{small_message_words};
   self.execute([&](entities::dispatcher& handlers) { handlers.invoke(invoke, reply); });
   self.settle();
   return true;
 } catch (const inner_rejection& e) {
+  // The entity has refused the cancellation, unless the rejection reports a bug of its handler.
   if (e.reason == message::Reason::INTERNAL_ERROR) throw;
   return false;
 }
@@ -462,6 +535,7 @@ std::size_t entity_harness::open_request_count() const {
 }
 
 bool entity_harness::has_forgotten_request() const {
+  // Only a timer or an answer could still make the entity reply.
   return open_request_count() > 0 && timer_count() == 0 && partition_->awaited_answers == 0 &&
          partition_->count_records(section::sent) == 0;
 }

@@ -1,3 +1,13 @@
+// The checker reads the hidden records that entities keep next to their state. A channel carries
+// the numbered messages from one partition to another, and has three such records, its "positions":
+//
+// - The tail, at the sender, is the number of the last message that was sent.
+// - The head, at the sender, is the number of the last message that was erased from the outbox.
+// - The inbox, at the receiver, is the number of the last message that was handled.
+//
+// The checker requires head <= inbox <= tail. observe() is the entry point. It passes each written
+// record to observe_record(), and then checks the open requests, which are those whose handler has
+// returned and will reply later.
 #include "actors/testkit/message_checker.hpp"
 
 #include "runtime/entity/entity_host.hpp"
@@ -77,12 +87,18 @@ void message_checker::check_open_requests(const commit_event& event) {
 
 void message_checker::observe(const commit_event& event) {
   const auto& owner = *context_of(event.node).entity_host->find_service(event.service);
+  // The guarantees hold only between partitions that have a single leader.
   if (owner.is_multi_writer || !owner.has_entities()) return;
   for (const auto& change : event.changes)
     if (change.value) observe_record(event, change.key, *change.value);
+
+  // While a backup is being restored, which the marker record shows, the records arrive in any
+  // order, so the rules for requests do not apply.
   if (!event.records.get(restore_marker_key)) check_open_requests(event);
+
+  // A replica that starts from a snapshot does not report the entries that it replays. The checker
+  // would miss their positions, so it reads all records instead.
   if (!event.is_reset) return;
-  // A replica does not report the entries that it replays after a snapshot.
   std::uint32_t cursor = 0;
   do {
     scan_budget budget;
@@ -101,6 +117,8 @@ void message_checker::observe_record(const commit_event& event, std::string_view
   // Keep each open request, because the change that erases it carries no value.
   if (part == section::request)
     open_requests_[{std::string{event.service}, std::string{key}}] = value;
+
+  // The summary of an entity holds the state of its flow.
   if (part == section::summary)
     if (const auto wrong =
             find_flow_violation(entities::stored_record<message::EntitySummary>(value)->getFlow()))
@@ -121,7 +139,9 @@ void message_checker::observe_record(const commit_event& event, std::string_view
   const entities::stored_position position{value};
   const auto number = position->getNumber();
   if (part == section::tail) known.sent = std::max(known.sent, number);
-  if (event.records.get(restore_marker_key)) {  // A restore writes the positions in any order.
+
+  // A restore writes the positions in any order. Record them, but compare nothing.
+  if (event.records.get(restore_marker_key)) {
     if (part == section::inbox) known.handled = std::max(known.handled, number);
     return;
   }

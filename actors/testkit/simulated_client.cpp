@@ -1,3 +1,11 @@
+// The test runs outside the nodes, but a request has to come from an actor. connect() therefore
+// spawns a client_actor on the client's node, and spawns a new one after each restart. A request
+// takes one of two paths through that actor:
+//
+// - A call or watch with an address goes through an actor_transport (start_call(), start_watch()).
+// - A batch of record-level requests goes through a partitioned_client (submit(), send_batch()).
+//
+// On both paths, a request that the test makes from inside an actor first waits in queue().
 #include "actors/testkit/simulated_client.hpp"
 
 #include "actors/application/plain/actor_transport.hpp"
@@ -17,12 +25,13 @@ namespace understudy {
 /// goes down.
 struct simulated_client::connection {
   std::shared_ptr<partitioned_client> client;  ///< Null once the actor has terminated.
+  /// The pending record-level requests, which went through `client`, by sequence number.
   std::unordered_map<std::uint64_t, std::shared_ptr<detail::call_state>> pending;
   std::optional<actor_transport> transport;
   /// The pending calls that went through `transport`, by a number of their own.
   std::map<std::uint64_t, std::shared_ptr<detail::call_state>> addressed;
-  std::uint64_t addressed_count = 0;
-  bool submitting = false;
+  std::uint64_t addressed_count = 0;  ///< The last number that was used in `addressed`.
+  bool submitting = false;  ///< True while send_batch() is inside partitioned_client::submit().
   /// The rejections that were reported during submit(), before the sequence numbers were in
   /// `pending`.
   std::vector<std::pair<request_sequence, understudy::outcome>> early_rejections;
@@ -101,7 +110,8 @@ simulated_client::simulated_client(sim::node& host, std::string service, unsigne
       replication_(replication) {}
 
 simulated_client::~simulated_client() {
-  // A suspended coroutine and the call that it awaits own each other.
+  // A suspended coroutine and the call that it awaits own each other, so neither would ever be
+  // freed. Dropping the callback of each pending call breaks that cycle.
   for (const auto& each : *queued_) each->drop_callback();
   if (!connection_) return;
   for (const auto& [sequence, each] : connection_->pending) each->drop_callback();
@@ -180,6 +190,7 @@ void simulated_client::send_call(const std::shared_ptr<detail::call_state>& star
   connection_->addressed.emplace(number, started);
   node_.call([&] {
     const auto inner = connection_->transport->start_call(std::move(request));
+    // `inner` runs this callback itself, and so is alive then. A shared pointer would form a cycle.
     inner->add_callback([weak = std::weak_ptr{connection_}, number, &ended = *inner] {
       if (const auto open = weak.lock())
         if (const auto found = open->addressed.extract(number))
@@ -242,7 +253,8 @@ void simulated_client::send_batch(const call_list& calls, std::span<const reques
       return partitions_.route(request.getType(), request.asReader().getBody());
     };
     connection_->submitting = true;
-    const auto first = connection_->client->submit(builders.size(), build, route, 128, options);
+    const auto first =
+        connection_->client->submit(builders.size(), build, route, /*words_hint=*/128, options);
     connection_->submitting = false;
 
     // The sequence numbers are known only now. Register the calls, and then complete those that

@@ -1,3 +1,19 @@
+// A simulated_cluster is a simulation whose nodes run a program, together with the checkers that
+// watch it. The sections of this file follow a test: it constructs the cluster, gets clients,
+// advances the time, and asks about leaders and convergence. A run with faults has two phases, as
+// in TigerBeetle's VOPR. The safety phase plays the faults while the invariants are checked. The
+// liveness phase heals everything, and requires the cluster to recover.
+//
+// Terms:
+//
+// - The first service is the first one of the application. The test's options configure it, and the
+//   functions that take a partition number refer to it.
+// - A group is the set of replicas of one partition. Its members are the nodes that its leader
+//   lists.
+// - The metadata group replicates the cluster view, which lists the nodes and the places of
+//   replicas.
+// - A probe is the test's stand-in for an effect. The instruments are the probes and the message
+//   checker.
 #include <understudy/config.hpp>
 #include <understudy/simulated_cluster.hpp>
 
@@ -108,6 +124,10 @@ void run_on_probe(detail::probe_state& target, const detail::handler_info& handl
   // The response handler refers to this stack frame, so the probe cannot respond later.
   const auto close = kj::defer([&] { attempt->close(); });
   run.reply.initRoot<message::Empty>();
+
+  // The test may throw from inside the probe. A rejection or a retry means the same as in a real
+  // handler. Any other error stands for a failed attempt, and must not count as a bug of the
+  // program, so it becomes a retry.
   try {
     target.receive(attempt);
   } catch (const rejected&) {
@@ -115,7 +135,7 @@ void run_on_probe(detail::probe_state& target, const detail::handler_info& handl
   } catch (const retry_after&) {
     throw;
   } catch (const std::runtime_error& e) {
-    throw retry_after{{}, e.what()};  // The test fails the attempt, which is no bug of the program.
+    throw retry_after{{}, e.what()};
   }
   if (rejection) throw rejected{*rejection};
 }
@@ -163,6 +183,8 @@ struct simulated_cluster::instruments {
   }
 };
 
+// -- Configuration and construction
+
 cluster_config simulated_config(const std::string& service, const cluster_options& options) {
   cluster_config config;
 
@@ -182,9 +204,11 @@ cluster_config simulated_config(const std::string& service, const cluster_option
       throw std::invalid_argument{"priorities names " + name + ", but the nodes are a to " +
                                   config.nodes.back().name};
 
-  // The test's options configure the first service.
-  if (options.reads != read_policy{} && (!traits_of(options.replication).has_read_policy ||
-                                         options.reads.mode == read_policy::kind::linearizable))
+  // The test's options configure the first service. Only leaderless replication has a read policy.
+  const bool sets_reads = options.reads != read_policy{};
+  const bool supports_reads = traits_of(options.replication).has_read_policy &&
+                              options.reads.mode != read_policy::kind::linearizable;
+  if (sets_reads && !supports_reads)
     throw std::invalid_argument{"reads needs leaderless replication, which is never linearizable"};
   if (!service.empty())
     config.services.push_back(
@@ -224,6 +248,8 @@ simulated_cluster::simulated_cluster(cluster_options options, const service& sha
 simulated_cluster::simulated_cluster(cluster_options options, const app& application)
     : simulated_cluster(std::move(options), shared_app_factory(application)) {}
 
+/// Runs an application. Only such a cluster has instruments. `first` is one instance of the
+/// application, from which the constructor reads the names of the services and actors.
 simulated_cluster::simulated_cluster(cluster_options options, const app_factory& factory,
                                      const app& first, std::shared_ptr<instruments> attached)
     : simulated_cluster(options,
@@ -238,6 +264,7 @@ simulated_cluster::simulated_cluster(cluster_options options, const app_factory&
   for (const auto& each : first.actors) actors_[each.name] = each.is_singleton();
 }
 
+/// Runs any node program. All other constructors end here.
 simulated_cluster::simulated_cluster(cluster_options options, node_program program,
                                      std::string service, partitioning partitions)
     : service_(std::move(service)),
@@ -302,6 +329,8 @@ void simulated_cluster::allow_failure(std::string text) {
   failures_->allow(std::move(text));
 }
 
+// -- Joins and removals
+
 status simulated_membership::init(std::string_view node) {
   return operator_->init(node);
 }
@@ -322,7 +351,10 @@ bool simulated_membership::wait_for_moves(duration limit) {
   return operator_->wait_for_moves(limit);
 }
 
+// -- Clients and probes
+
 simulated_client& simulated_cluster::client_at(std::string_view node, unsigned client_index) {
+  // The empty service name in the key stands for the first service.
   auto& client = clients_[{std::string{node}, client_index, ""}];
   if (!client)
     client = std::make_unique<simulated_client>(
@@ -362,7 +394,8 @@ std::uint64_t simulated_cluster::dead_letter_count() const {
   std::map<std::pair<std::string, std::uint32_t>, std::uint64_t> highest;
   for (const auto& name : sim_.nodes()) {
     const auto& context = sim_.node(name).context();
-    // The memory of a frozen node shows what would have followed if the handler had returned.
+    // Skip a node that is down, or frozen in a handler that has crashed or hangs. The simulator
+    // lets the code of a frozen node run on, so its memory may show changes that never happened.
     if (!context || !sim_.node(name).current_incarnation()->alive) continue;
     for (const auto& each : context->entity_host->services())
       for (std::uint32_t i = 0; i < each.partitions; ++i)
@@ -376,8 +409,9 @@ std::uint64_t simulated_cluster::dead_letter_count() const {
   return total;
 }
 
-/// Describes an outbox of a member that is not empty, or returns an empty string. Only the node
-/// that delivers the messages knows why they wait.
+/// Describes an outbox of a member that is not empty, or returns an empty string. All replicas hold
+/// the messages, but only the node that delivers them knows why they wait. The search therefore
+/// goes on until it finds a node that gives a reason.
 std::string simulated_cluster::describe_pending_messages() const {
   std::string description;
   std::set<std::string> names;
@@ -398,6 +432,8 @@ std::string simulated_cluster::describe_pending_messages() const {
   return description;
 }
 
+// -- Time
+
 bool simulated_cluster::advance_until(const std::function<bool()>& done, duration limit) {
   return sim_.run_until(done, limit);
 }
@@ -407,6 +443,8 @@ void simulated_cluster::run_every(duration interval, shared_function<bool()> f) 
     if (f()) run_every(interval, f);
   });
 }
+
+// -- Replicas and leaders
 
 std::vector<std::pair<std::string, const inspectable*>> simulated_cluster::replicas(
     std::uint32_t partition) const {
@@ -481,7 +519,7 @@ void simulated_cluster::request_leadership_transfer(std::string_view name,
   if (!context) return;
   const auto target = replica_key(service_, {partition, partitions_.count});
   const auto transfer = make_frame<message::TransferRequest>(
-      {0, {context->id, {}}, target, {}},
+      {.from = {context->id, {}}, .to = target, .epoch = {}},
       [&](message::TransferRequest::Builder request) { request.setNode(node_id_of(name).value); });
   sim_.node(current).call([&] { (void)context->send(context->id, transfer); });
 }
@@ -496,6 +534,8 @@ bool simulated_cluster::transfer_leadership(std::string_view name, duration limi
   }
   return leader() == name;
 }
+
+// -- Convergence
 
 std::string simulated_cluster::describe_divergence() const {
   for (std::uint32_t i = 0; i < groups_.size(); ++i)
@@ -526,7 +566,8 @@ std::string simulated_cluster::describe_divergence(std::uint32_t partition) cons
     if (const auto applied = replica->view().applied_index; applied != index)
       return name + " has applied " + std::to_string(applied.value) + " entries" + suffix + ", " +
              first_name + " " + std::to_string(index.value);
-  // Comes last, because a digest reads all records, and tests ask after every event.
+
+  // Compare the records last. A digest reads all records, and tests call this after every event.
   const auto digest = first->state_digest();
   for (const auto& [name, replica] : running)
     if (replica->state_digest() != digest)
@@ -536,7 +577,8 @@ std::string simulated_cluster::describe_divergence(std::uint32_t partition) cons
 }
 
 std::string simulated_cluster::singleton_node(std::string_view singleton) const {
-  // An upgrade may have added the singleton.
+  // Reject a name that the program does not have. The running nodes are asked first, because an
+  // upgrade may have added a singleton that `actors_` does not list.
   const auto is_known_to = [&](const std::string& name) {
     const auto& context = sim_.node(name).context();
     return context && context->entity_host->find_actor(singleton);
@@ -548,6 +590,8 @@ std::string simulated_cluster::singleton_node(std::string_view singleton) const 
   return {};
 }
 
+/// Returns true if the partition has a leader, and each running member has applied every entry that
+/// any replica has committed.
 bool simulated_cluster::is_caught_up(std::uint32_t partition) const {
   if (leader(partition).empty()) return false;
   const auto commit_index = invariants_->commit_index(groups_[partition]);
@@ -557,6 +601,8 @@ bool simulated_cluster::is_caught_up(std::uint32_t partition) const {
            each.second->view().applied_index >= commit_index;
   });
 }
+
+// -- The two phases of a run with faults
 
 void simulated_cluster::run_safety_phase() {
   // Reject a fault that names an unknown actor before the run begins.
@@ -588,14 +634,19 @@ void simulated_cluster::run_liveness_phase(duration limit) {
   await_agreement(deadline);
 }
 
-/// Each actor has to run only once, because a test may allow its actors to keep crashing.
+/// Fails the run unless each plain actor runs before `deadline`: a singleton on any node, and every
+/// other actor on each member. It is enough to see an actor running once, because a test may allow
+/// its actors to keep crashing.
 void simulated_cluster::await_actors(duration deadline) {
-  std::set<std::pair<std::string, std::string>> pending;  // An actor and its node, if it has one.
+  // Each entry is the name of an actor and of its node. A singleton has no node.
+  std::set<std::pair<std::string, std::string>> pending;
   const auto newest = view();  // Is empty until the nodes have agreed on the first view.
   for (const auto& host : sim_.nodes())
     if (newest->nodes.empty() || newest->find(node_id_of(host)) != nullptr)
       for (const auto& [name, is_singleton] : actors_)
         pending.emplace(name, is_singleton ? "" : host);
+
+  // After each event, strike off the actors that are running.
   const auto is_running = [this](const auto& each) {
     const auto& [name, host] = each;
     return host.empty() ? !singleton_node(name).empty()
@@ -611,6 +662,7 @@ void simulated_cluster::await_actors(duration deadline) {
             (host.empty() ? "any node" : host));
 }
 
+/// Fails the run unless the replicas of each partition converge before `deadline`.
 void simulated_cluster::await_agreement(duration deadline) {
   // Under load, the replicas of a partition agree only briefly, and at different times for each
   // partition. Each partition therefore has to agree only once.
@@ -634,6 +686,11 @@ bool simulated_cluster::has_metadata_group() const {
 
 // -- Which disks a fault may destroy without losing an acknowledged write
 
+/// Returns true if every group can afford to lose the disk of the node `name`. The rule depends on
+/// the group:
+/// - Leader-follower, and the metadata group: a majority must keep its disks (may_lose_replica()).
+/// - Leaderless: the other replicas must hold all acknowledged writes (other_replicas_agree()).
+/// - Leader-leader: any disk may be lost.
 bool simulated_cluster::may_lose_disk(const std::string& name) const {
   if (has_metadata_group() && !may_lose_replica(name, std::string{metadata_group_name}, {}))
     return false;
@@ -656,7 +713,8 @@ bool simulated_cluster::other_replicas_agree(const std::string& name,
   if (others.empty()) return false;
   const auto first = others.front().second->view();
 
-  // Each other member must be running, and serve with the same entries.
+  // Each other member must be running, and serve with the same entries. A leaderless replica that
+  // serves requests reports the role "leader".
   const auto is_covered = [&](node_id member) {
     return member == node_id_of(name) || std::ranges::any_of(others, [&](const auto& each) {
              return node_id_of(each.first) == member;
@@ -690,7 +748,10 @@ bool simulated_cluster::may_lose_replica(const std::string& name, const std::str
         if (node_id_of(other) == voter && (other == name || !disk_counts_for_quorum(other, log)))
           ++lost;
 
-    // At least this many members of any majority keep records. One of their disks must survive.
+    // A witness votes, but keeps no records. Each majority has at least `full_replicas` members
+    // that do keep records, and the disk of one of them must survive. For example, with the nodes a
+    // and b and the witness c, a write may be stored on node a alone. Only c may then lose its
+    // disk.
     const auto witnesses = static_cast<std::size_t>(std::ranges::count_if(voters, is_witness));
     const auto full_replicas = voters.size() / 2 + 1 - std::min(witnesses, voters.size() / 2);
     const auto tolerated = (voters.size() - 1) / 2;
@@ -700,6 +761,8 @@ bool simulated_cluster::may_lose_replica(const std::string& name, const std::str
   });
 }
 
+/// Returns true if the replica whose log is in the directory `log` on the node `name` still has all
+/// that it has acknowledged. That is false after a wipe or a restore, until it has caught up.
 bool simulated_cluster::disk_counts_for_quorum(const std::string& name,
                                                const std::string& log) const {
   auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(sim_.node(name).disk()));

@@ -1,3 +1,6 @@
+// add_options() declares the options. After parsing, run_and_report() applies them to the program's
+// default experiment (resolve_experiment()), runs the comparison, and prints the report. A row of
+// the report is one combination of a failover pattern and a replication pattern.
 #include "actors/testkit/lab/command.hpp"
 
 #include <understudy/lab.hpp>
@@ -28,6 +31,8 @@ constexpr const char* setup_text =
     "client and a node. Disk latencies come from a model. Compare the rows with each other, not "
     "with real hardware. ";
 
+/// The values of the command-line options, which add_options() describes. An empty or unset value
+/// keeps the setting of the experiment.
 struct command_options {
   std::string config;
   std::string plan;
@@ -122,6 +127,7 @@ void print_error(const std::string& text) {
   for (std::string line; std::getline(lines, line);) std::cerr << printable(line) << '\n';
 }
 
+/// Runs the comparison, prints its tables, and writes the HTML report if one is wanted.
 int run_and_report(const command_options& args, const experiment& defaults) {
   auto spec = resolve_experiment(args, defaults);
   // Check early that the report file is writable. Append mode preserves an existing report until
@@ -142,6 +148,7 @@ std::vector<std::string> plan_names() {
   return names;
 }
 
+/// Returns the text at the end of `--help`.
 std::string footer() {
   auto text =
       "Runs the same service with the same clients and faults in a simulated cluster, in virtual "
@@ -150,8 +157,10 @@ std::string footer() {
       "\nNetwork latency is 0.1 to 0.4 ms, and disk latencies come from a model. Compare the rows "
       "with each\nother, not with real hardware. The same seed gives the same table."
       "\n\nFault plans, each on a new cluster, ten seconds long:\n";
+  constexpr std::size_t plan_name_width = 17;
   for (const auto& each : all_named_plans())
-    text += "  " + each.name + std::string(17 - each.name.size(), ' ') + each.description + "\n";
+    text += "  " + each.name + std::string(plan_name_width - each.name.size(), ' ') +
+            each.description + "\n";
   return text +
          "\nExit codes: 0 success, 1 a replica violated an invariant, 2 invalid command line or "
          "file.";
@@ -199,6 +208,8 @@ void add_options(CLI::App& command, int& exit_code, const experiment& spec) {
       "--html", args->html,
       "Also write an HTML report with timelines, faults and lost writes to this file");
   command.footer(footer());
+
+  // CLI11 calls this after parsing. An invalid input throws std::invalid_argument.
   command.callback([args, &exit_code, spec] {
     try {
       exit_code = run_and_report(*args, spec);

@@ -1,3 +1,7 @@
+// run() compares the patterns. It validates the experiment, selects the combinations of a failover
+// pattern and a replication pattern that suit it, and lets `runner` simulate them in parallel. A
+// run is one simulation of one combination, with one fault plan and one seed. The results of all
+// runs of a combination form one row of the comparison.
 #include <understudy/lab.hpp>
 
 #include "actors/node/entity_setup.hpp"
@@ -142,11 +146,12 @@ class runner {
   const experiment& spec_;
   const std::vector<combination> combinations_;
   std::size_t run_count_ = 0;
-  std::mutex mutex_;
+  std::mutex mutex_;  ///< Guards the next two members, which all threads of the pool update.
   comparison result_;
   std::size_t completed_runs_ = 0;
 };
 
+/// Throws std::invalid_argument if `spec` cannot be run.
 void validate_experiment(const experiment& spec) {
   validate_filters(spec.name_filters);
   if (spec.fault_plans.empty())

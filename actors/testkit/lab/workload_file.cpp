@@ -67,6 +67,7 @@ class body_template {
   std::string suffix_;
 };
 
+/// Returns the names of the requests of `target`, for an error message.
 std::string request_names(const service& target) {
   std::string names;
   for (const auto& each : target.requests())
@@ -118,7 +119,7 @@ workload::request_spec read_entity_call(const toml_reader& reader, const service
     reader.fail("entity", "the state of " + name + " is private; name a request");
   }
 
-  // The type 0 reads the state.
+  // Without a handler, the request has the type 0, which asks for the entity's state.
   const auto type = handler ? handler->type() : 0;
   const auto body = handler ? read_body(reader, handler->request) : nullptr;
   const bool is_write = handler && !handler->is_read_only;

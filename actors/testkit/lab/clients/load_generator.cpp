@@ -1,3 +1,12 @@
+// The life of a request, in the order of execution:
+//
+// 1. schedule_next() calls issue_request() once in each interval, which starts the timeout.
+// 2. send() makes one attempt, at the client's current node.
+// 3. on_reply() completes the request, or schedules the next attempt at the next node.
+// 4. on_timeout() completes the request if nothing else has.
+//
+// Timers and replies cannot be cancelled. Each callback therefore first looks for its request in
+// `pending_`, and does nothing if the request has completed.
 #include "actors/testkit/lab/clients/load_generator.hpp"
 
 #include "messages/text.hpp"
@@ -93,6 +102,8 @@ bool load_generator::wait_until_serving(duration limit) {
   while (transport_.now() < deadline) {
     for (std::size_t node = 0; node < transport_.node_count(); ++node)
       if (!serving->contains(node))
+        // The probe uses the client index after the last one, so that it shares no client's
+        // connection.
         transport_.send(options_.count, node, make_request(load_.sample(random_)),
                         [serving, node](const node_reply& reply) {
                           if (reply.code == node_reply::kind::done) serving->insert(node);
@@ -190,6 +201,8 @@ void load_generator::on_timeout(std::size_t request) {
   const auto pending = pending_.find(request);
   if (pending == pending_.end()) return;
   switch_node(requests_[request].client, pending->second.sent_to);
+
+  // The request was certainly not executed only if a node has rejected each of its attempts.
   const bool maybe_executed = pending->second.rejections < pending->second.attempts;
   complete(request, maybe_executed ? request_outcome::unknown : request_outcome::rejected);
 }
@@ -199,11 +212,12 @@ void load_generator::switch_if_unresponsive(std::size_t request) {
   if (found == pending_.end()) return;
   const auto& pending = found->second;
   const auto client = requests_[request].client;
-  // Check `sent_at`, because the request may have been resent to another node since this timer was
-  // set.
-  if (transport_.now() - pending.sent_at >= options_.switch_after &&
-      last_reply_at_[client] < pending.sent_at)
-    switch_node(client, pending.sent_to);
+
+  // Each attempt sets this timer, so the request may have been resent since. Only the wait of the
+  // latest attempt counts. A node that has answered another request meanwhile is merely slow.
+  const bool has_waited = transport_.now() - pending.sent_at >= options_.switch_after;
+  const bool is_node_silent = last_reply_at_[client] < pending.sent_at;
+  if (has_waited && is_node_silent) switch_node(client, pending.sent_to);
 }
 
 /// Moves `client` from `node` to the next node. Does nothing if the client has already left `node`,
@@ -233,6 +247,8 @@ std::optional<std::map<std::uint32_t, write_id_set>> load_generator::read_all(du
          ++key) {
       if (progress->write_ids.contains(key)) continue;
       ++progress->in_flight;
+
+      // A request without a type returns only the write IDs of its key.
       const auto query = std::make_shared<tracked_request>();
       query->key = keys_[key];
       transport_.send(options_.count, node, query, [progress, key](const node_reply& reply) {

@@ -20,6 +20,7 @@ namespace {
 /// The record kind under which write IDs are stored. See record_kinds.hpp.
 constexpr const char* kind_name = "compare";
 
+/// Returns the key of the record that holds the write IDs of `key`. The prefix selects `kind_name`.
 std::string write_ids_key(capnp::Data::Reader key) {
   return std::string{'\0'} + kind_name + '\0' + std::string{text_of(key)};
 }

@@ -1,3 +1,6 @@
+// to_html() fills three placeholders of page.html: the style, the script and the data. Most of this
+// file writes the data, from the smallest part (the metrics of one table cell) to the whole
+// comparison. page.js draws the tables and timelines from it in the browser.
 #include "actors/testkit/lab/report/html_report.hpp"
 
 #include "actors/testkit/lab/data_file.hpp"
@@ -49,6 +52,7 @@ std::string json_array(List&& list, Write write) {
 // The overloads of json_of() write the data that page.js reads. It is a JavaScript literal, so the
 // keys need no quotes.
 
+/// Writes the metrics of one table cell. `latency` has the whole run, and then its three phases.
 std::string json_of(const results& value) {
   // Formats three percentiles, either of one phase or, without an argument, of the whole run.
   const auto latency = [&](auto... fault_phase) {
@@ -120,6 +124,7 @@ std::string series_of(const std::vector<time_bucket>& buckets, Metric time_bucke
       buckets, [&](const time_bucket& each) { return fmt::format("{:.3g}", 1.0 * each.*metric); });
 }
 
+/// Writes a timeline, as one series for each metric of time_bucket.
 std::string json_of(const std::vector<time_bucket>& buckets) {
   return fmt::format(
       "[{},{},{},{},{},{}]", series_of(buckets, &time_bucket::done),
@@ -128,6 +133,8 @@ std::string json_of(const std::vector<time_bucket>& buckets) {
       series_of(buckets, &time_bucket::longest));
 }
 
+/// Writes one run. A lost write is `[start in s, client, key, node, latency in ms, is journaled]`,
+/// and a role is `[node, role, from, to]`, in seconds.
 std::string json_of(const run_record& run, duration latency_target) {
   // List only the first lost writes, but report how many there are.
   auto lost = lost_writes(run);
@@ -152,6 +159,7 @@ std::string json_of(const run_record& run, duration latency_target) {
                      json_of(bucketize(run, latency_target)));
 }
 
+/// Writes a fault plan as `run` has played it. A fault is `[description, from, to]`, in seconds.
 std::string json_of(const named_plan& plan, const run_record& run) {
   const auto faults = json_array(run.faults, [](const fault_span& each) {
     return fmt::format("[{},{:.3f},{:.3f}]", json_string(each.description), to_seconds(each.from),

@@ -1,3 +1,10 @@
+// Both kinds of run use a simulated_testbed, which starts a cluster with its clients and waits
+// until it serves. run_simulated() then plays the faults under load, heals the cluster, and reads
+// back which writes have survived. measure_simulated_usage() compares an idle period with a busy
+// one.
+//
+// To "track" writes is to store an ID with each of them (write_tracking.hpp). A loss journal is the
+// file in which a replica lists the writes that it has discarded.
 #include "actors/testkit/lab/simulated/run.hpp"
 
 #include "actors/node/program.hpp"
@@ -16,8 +23,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// Large enough to retain the whole log of a run, because the nodes find the writes that lost a
-/// conflict in the log.
+/// A node learns which writes have lost a conflict by reading its log. The log must therefore be
+/// retained for the whole run, or the loss journals would miss such writes.
 constexpr std::uint64_t retained_bytes = 16u << 20;
 
 app stateless_app(const experiment& spec) {
@@ -39,13 +46,15 @@ node_program program_of(const experiment& spec, const combination& combo, vip_tr
                          .acknowledge = combo.acknowledge,
                          .client_coordinated = combo.clients_coordinate};
   if (combo.uses_vip())
-    service.addresses = address_config{default_group({}, 5), {*parse_ip_prefix("10.0.0.100/24")}};
+    service.addresses = address_config{default_group(/*timings=*/{}, /*lease_heartbeats=*/5),
+                                       {*parse_ip_prefix("10.0.0.100/24")}};
   config.services.push_back(std::move(service));
 
-  // Each start of a node creates the service anew, so that nothing in memory survives a crash.
   const vip_manager_factory managers = [&addresses](const node_ptr& node, const std::string&) {
     return addresses.make_manager(node);
   };
+
+  // Each start of a node creates the service anew, so that nothing in memory survives a crash.
   return [factory, track_writes, config, managers](caf::actor_system& system,
                                                    const starting_node_ptr& node) {
     const app application{.name = "compare",
@@ -151,7 +160,7 @@ std::set<write_ref> journaled_writes(simulated_testbed& testbed) {
 run_record run_simulated(const experiment& spec, const combination& combo, const fault_plan& plan,
                          std::uint64_t seed) {
   const auto& load = combo.is_stateful() ? spec.load : spec.stateless_load;
-  simulated_testbed testbed{spec, combo, plan, seed, load, combo.is_stateful()};
+  simulated_testbed testbed{spec, combo, plan, seed, load, /*track_writes=*/combo.is_stateful()};
   auto& cluster = testbed.cluster();
   run_record record;
 
@@ -192,7 +201,7 @@ resource_usage measure_simulated_usage(const experiment& spec, const combination
                                        std::uint64_t seed) {
   constexpr auto length = 2s;
   const auto load = (combo.is_stateful() ? spec.load : spec.stateless_load).writes_only();
-  simulated_testbed testbed{spec, combo, {}, seed, load, false};
+  simulated_testbed testbed{spec, combo, /*plan=*/{}, seed, load, /*track_writes=*/false};
 
   // Returns the bytes sent and the disk syncs during one period.
   const auto measure_period = [&] {
@@ -207,6 +216,8 @@ resource_usage measure_simulated_usage(const experiment& spec, const combination
   testbed.clients().start();
   const auto busy = measure_period();
   testbed.clients().stop();
+
+  // Add up the disks and the records of all nodes, and divide the traffic by the number of writes.
   const auto writes = static_cast<double>(testbed.clients().take_requests().size());
   resource_usage usage;
   usage.nodes = spec.nodes;

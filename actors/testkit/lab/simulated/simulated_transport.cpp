@@ -68,6 +68,8 @@ simulated_transport::call simulated_transport::call_actor(std::size_t node,
   return call{state};
 }
 
+/// Converts the outcome of a call to what the load generator distinguishes. An error of the handler
+/// differs from other rejections, because the service was available, and a retry would not help.
 node_reply simulated_transport::to_reply(const call& completed) const {
   using kind = node_reply::kind;
   if (is_handler_rejection(completed.reason()) ||

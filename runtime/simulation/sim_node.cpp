@@ -1,3 +1,17 @@
+// A node is a machine. Each start creates a new process on it, which the code calls an incarnation.
+// The state of a node follows from these members:
+//
+//   down      no `incarnation_`. `powered_off_` tells a power loss from the end of a process.
+//   running   `incarnation_` is set and alive.
+//   paused    `paused_`, from pause() until resume(). Events wait in `deferred_events_`.
+//   stalled   Like paused, but `stall_started_at_` is set too, and busy heartbeats go out.
+//   stopping  `stopping_`, from request_stop() until the next start. If start() is called while the
+//             process still runs, it sets `restart_pending_`.
+//   frozen    `incarnation_` is set but not alive, from freeze() until abort_frozen(). A handler
+//             has crashed or hangs, and the process is about to exit.
+//
+// Every process ends in terminate(): through crash() or kill(), because its root actor has exited
+// (handle_root_exit()), or because it was frozen.
 #include "runtime/simulation/sim_node.hpp"
 
 #include "runtime/entity/entity_host.hpp"
@@ -65,6 +79,8 @@ std::vector<const inspectable*> node::replicas() const {
   return found;
 }
 
+// -- Starting a process
+
 std::shared_ptr<incarnation> node::make_incarnation(const starting_node_ptr& context) {
   // The simulator's state of the process.
   auto process = std::make_shared<incarnation>();
@@ -77,8 +93,8 @@ std::shared_ptr<incarnation> node::make_incarnation(const starting_node_ptr& con
   process->disk_errors_at_start = disk_->stats().errors;
   process->executor = std::make_shared<executor_port>(process, executor_random_, *disk_);
 
-  // The node's identity and configuration. Setting the lowest bit keeps the incarnation from being
-  // 0.
+  // The node's identity and configuration. `incarnation` is a random number by which peers tell the
+  // processes of this node apart. Setting its lowest bit keeps it from being 0.
   context->cluster = world_.options().cluster;
   context->name = foreign_ ? foreign_->claimed_name : name_;
   context->id = id_;
@@ -147,6 +163,8 @@ void node::start() {
   });
 }
 
+// -- Crashes, pauses and stalls
+
 void node::crash() {
   if (!incarnation_) return;
   world_.log_event("crash " + name_);
@@ -172,8 +190,10 @@ void node::restart_empty() {
 }
 
 void node::pause() {
-  // A pause may replace a stall: a stopped process sends no busy heartbeats either.
-  if (!incarnation_ || (paused_ && !stall_started_at_)) return;
+  // Ignore a node that is down or paused. A stalled node can still be paused, which then also ends
+  // its busy heartbeats.
+  const bool is_stalled = stall_started_at_.has_value();
+  if (!incarnation_ || (paused_ && !is_stalled)) return;
   world_.log_event("pause " + name_);
   paused_ = true;
   end_stall();
@@ -216,16 +236,23 @@ void node::defer(event e) {
   deferred_events_.push_back(std::move(e));
 }
 
+// -- Handlers that crash or hang
+
 void node::freeze(crash_cause cause) {
-  // Whatever the actors do in the rest of this iteration has no effect, as the ports are dead.
+  // A real process would end inside the handler. The simulator cannot end it there, because it is
+  // in the middle of an iteration. It therefore cuts the process off from its ports, so that
+  // whatever the actors do in the rest of the iteration has no effect.
   incarnation_->died_at = clock_.now();
   incarnation_->alive = false;
+
+  // The process exits in an event of its own, unless the test has ended it by then.
   world_.schedule_call({}, [this, start = start_count_, work = current_work(), cause] {
     if (incarnation_ && start_count_ == start) abort_frozen(work, cause);
   });
   incarnation_->busy_until += duration{1};  // No event may come before the exit.
 }
 
+/// Ends the process that freeze() has frozen in `work`, and schedules its restart.
 void node::abort_frozen(const running_work& work, crash_cause cause) {
   const std::string handler = work.handler != nullptr ? work.handler : "without a label";
   const auto description = name_ + " aborts, because the handler " + handler +
@@ -240,7 +267,8 @@ void node::abort_frozen(const running_work& work, crash_cause cause) {
   schedule_restart();
 }
 
-/// Does the work of the live_crash_recorder, and of the busy heartbeats.
+/// Leaves the evidence that a real crash would leave. In production, live_crash_recorder writes the
+/// crash file, and the thread that sends the busy heartbeats tells the peers.
 void node::record_crash(const running_work& work, crash_cause cause) {
   // Append the crash to the node's crash file.
   crash_entry entry{.node = id_,
@@ -266,6 +294,8 @@ void node::record_crash(const running_work& work, crash_cause cause) {
     accept_announced_crash(receiver, crash);
   }
 }
+
+// -- Upgrades, graceful stops, and calls from the test
 
 void node::upgrade() {
   if (!next_program_) return;
@@ -317,6 +347,8 @@ bool node::run_until(const std::function<bool()>& done, duration limit) {
   return world_.run_until(done, limit);
 }
 
+// -- Running and ending a process
+
 void node::run_iteration(const std::function<void()>& f) {
   // Hold the process, because the iteration may end it.
   auto process = incarnation_;
@@ -328,6 +360,7 @@ void node::run_iteration(const std::function<void()>& f) {
     world_.check_replicas(*this);
 }
 
+/// Ends the process, whose root actor has exited, and schedules the restart.
 void node::handle_root_exit() {
   auto process = incarnation_;
   const auto graceful = process->graceful_exit && stopping_;
@@ -348,6 +381,9 @@ void node::handle_root_exit() {
   schedule_restart();
 }
 
+// A process has a cause to exit if it belongs to a foreign cluster, if a fault has touched its
+// disk, or if the cluster has removed the node. A disk fault also excuses the next process, so this
+// function updates world::last_excused_start.
 bool node::has_cause_to_exit() {
   if (foreign_) return true;
 
@@ -364,6 +400,9 @@ bool node::has_cause_to_exit() {
 void node::schedule_restart() {
   // A node that the test has stopped stays down, unless start() was called during the shutdown.
   if (stopping_ && !restart_pending_) return;
+
+  // A start that has waited for the shutdown follows at once. Otherwise the node restarts after the
+  // configured delay, as under a service manager. A delay of 0 turns that off.
   const auto restart_delay = restart_pending_ ? duration{1} : world_.options().restart_delay;
   if (restart_delay <= duration{0}) return;
 
@@ -403,7 +442,8 @@ void schedule_refusals(world& sim, const node& ended) {
 }  // namespace
 
 void node::terminate(exit_kind kind) {
-  // Cut the process off. From here on, its ports do nothing.
+  // Cut the process off from the clock, the network and the log. Its disk stays open for one more
+  // step.
   auto process = incarnation_;
   process->died_at = clock_.now();
   process->alive = false;
@@ -445,6 +485,8 @@ void node::terminate(exit_kind kind) {
     world_.fail(std::to_string(process->live_actors) + " actors of " + name_ +
                 " are still alive after the node terminated");
 }
+
+// -- Faults of single actors, and of the memory
 
 std::vector<std::string> running_actors(const node& target) {
   std::vector<std::string> names;

@@ -1,3 +1,14 @@
+// The path of one event:
+//
+// 1. step() takes the earliest event from the queue, and sets the virtual time to it.
+// 2. dispatch_to_node() drops the event if its process has ended, and holds it back while the
+//    process is paused or busy.
+// 3. run_iteration() hands the event to the process, and runs its actors until they are idle. That
+//    is one iteration of the process's event loop.
+// 4. run_checks() fails the run if an invariant is violated.
+//
+// Code takes no virtual time unless it calls simulate_work(). spend_time() then lets the process
+// run ahead of the simulation, and the process is "busy" until the simulation has caught up.
 #include "runtime/simulation/world.hpp"
 
 #include "runtime/core/ensure.hpp"
@@ -20,16 +31,20 @@ namespace {
 /// An iteration that runs this many actor steps is treated as a livelock.
 constexpr std::size_t iteration_steps_max = 1'000'000;
 
-/// A later CAF timer takes several wakeups, so that the virtual time of a wakeup cannot overflow.
+/// The longest wait for a wakeup. A CAF timer may lie so far ahead that its virtual time would
+/// overflow, so such a timer is reached by several wakeups.
 constexpr duration caf_wakeup_delay_max = std::chrono::hours{24};
 
 /// The process whose event loop is running on this thread, or null.
 thread_local incarnation* running_process = nullptr;
 
-/// Ends a handler that would never return. Is no std::exception, which the handler might catch.
+/// The exception that unwinds a handler which has crashed or would never return. It does not derive
+/// from std::exception, because the handler might catch that and carry on.
 struct handler_frozen {};
 
 }  // namespace
+
+// -- The nodes
 
 world::world(simulation_options options)
     : options_(std::move(options)),
@@ -84,8 +99,8 @@ std::string world::leader() const {
 node& world::add_foreign_node(const std::string& name, node_program program,
                               foreign_identity identity) {
   // A foreign node is not in `names_`, so that tests and fault plans do not see it.
-  nodes_.push_back(std::make_unique<node>(*this, nodes_.size(), name, std::move(program), false,
-                                          std::move(identity)));
+  nodes_.push_back(std::make_unique<node>(*this, nodes_.size(), name, std::move(program),
+                                          /*is_member=*/false, std::move(identity)));
   network_.grow(nodes_.size());
   return *nodes_.back();
 }
@@ -97,6 +112,8 @@ std::vector<peer> world::members() const {
   std::ranges::sort(peers, {}, &peer::name);
   return peers;
 }
+
+// -- Scheduling events
 
 void world::schedule_frame(std::uint32_t from, std::uint32_t to, duration delay, frame f,
                            bool damaged) {
@@ -137,6 +154,9 @@ void world::requeue(const incarnation& process, std::vector<event> deferred) {
 }
 
 void world::drop_frames_of(const incarnation& process) {
+  // A frame that has arrived, and waits for the process, was in its socket buffer. A frame with a
+  // send time in the future comes from a handler that ran ahead, and the process has ended before
+  // that time.
   const auto is_lost = [&](const event& each) {
     const bool has_waited = each.to == process.node_index && each.has_arrived;
     const bool is_unsent = each.from == process.node_index && each.sent_at > now_;
@@ -145,6 +165,8 @@ void world::drop_frames_of(const incarnation& process) {
   for (const auto& each : queue_.take_if(is_lost))
     network_.on_dropped(each.from, each.to, each.payload, each.sent_at > now_);
 }
+
+// -- Dispatching events
 
 bool world::step(duration limit) {
   if (queue_.empty() || queue_.next_time() > limit) return false;
@@ -210,7 +232,8 @@ void world::dispatch_to_node(node& target, event& e) {
 
 void world::fire_timer(node& target, event& e) {
   auto& clock = target.clock();
-  // The node's clock was slowed after the timer was set, so the local deadline is still ahead.
+  // If a fault has slowed the node's clock since the timer was set, the event comes before the
+  // deadline on that clock. Queue it again for the rest of the time.
   if (auto remaining = e.deadline - clock.now(); remaining > duration{0}) {
     queue_.push(now_ + std::max(clock.virtual_delay(remaining), duration{1}), std::move(e));
     return;
@@ -238,12 +261,16 @@ void world::schedule_caf_wakeup(incarnation& process) {
 
 /// Fires the CAF timers that are due. The iteration then schedules the next wakeup.
 void world::fire_caf_timers(node& target, incarnation& process) {
-  // Ignore an event that an earlier wakeup has superseded.
+  // An event cannot be cancelled. If an earlier timer was set after this wakeup was scheduled, that
+  // timer's wakeup has replaced this one, and this event is left over.
   if (!process.caf_wakeup || *process.caf_wakeup > now_) return;
   process.caf_wakeup.reset();
   target.run_iteration([&] { process.caf_timers.fire_due(); });
 }
 
+// -- Checks
+
+/// Adds `e` to the trace hash, by which tests verify that two runs of a seed are identical.
 void world::hash_event(const event& e) {
   hash_.add(static_cast<std::uint64_t>(now_.count()));
   hash_.add(static_cast<std::uint64_t>(e.kind) << 32 | e.from);
@@ -274,6 +301,8 @@ void world::check_replicas(node& target) {
   }
 }
 
+// -- Running the simulation, and one iteration of a process
+
 void world::run_to(duration end) {
   while (step(end)) {
   }
@@ -299,7 +328,8 @@ void world::run_iteration(incarnation& process, const std::function<void()>& f) 
     fail(*violation_);
   }
   in_iteration_ = true;
-  // A test's call into a busy process takes effect after the handler.
+  // If the process is still busy with a handler that has run ahead, a call from the test takes
+  // effect after that handler. In any case, the time returns to that of the event afterwards.
   const auto event_time = std::exchange(now_, std::max(now_, process.busy_until));
   iteration_started_at_ = now_;
   running_process = &process;
@@ -346,13 +376,17 @@ void world::spend_time(incarnation& process, duration length) {
     process.busy_heartbeats_until =
         std::min(now_, iteration_started_at_ + options_.timing.stall_timeout);
 
-  // These heartbeats name a slow handler. Its new entry replaces its earlier one and all past ones.
+  // The busy heartbeats also name the handler if it alone has been that slow. Record it for the
+  // peers. A handler that spends time in several steps replaces its own earlier entry, and entries
+  // that ended before this iteration are no longer needed.
   if (process.handler_started_at && now_ - started_at > blocked_threshold) {
     std::erase_if(process.slow_handlers, [&](const auto& each) {
       return each.until < iteration_started_at_ || each.from == started_at;
     });
     process.slow_handlers.push_back({current_work(), started_at, now_});
   }
+
+  // A handler that has reached its timeout counts as hung, and the process aborts.
   if (now_ >= limit) crash_in_handler(process, message::Crash::Cause::HANG);
 }
 
@@ -364,6 +398,7 @@ void world::crash_in_handler(incarnation& process, message::Crash::Cause cause) 
   throw handler_frozen{};
 }
 
+/// Runs the actors until all are idle, or up to the livelock limit. Returns the number of steps.
 std::size_t world::run_actors(const incarnation& process) {
   std::size_t steps = 0;
   while (steps < iteration_steps_max && system_.step()) {
@@ -372,6 +407,8 @@ std::size_t world::run_actors(const incarnation& process) {
   }
   return steps;
 }
+
+// -- The timeline, and failures
 
 void world::log_event(std::string message, severity level) {
   hash_.add(message);

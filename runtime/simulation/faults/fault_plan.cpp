@@ -1,3 +1,7 @@
+// Generates random plans. The intensity level selects a profile, which bounds the gaps between
+// faults, their durations and their strengths. For each fault, draw_machine_faults() then draws the
+// start, the duration, the kind, the target nodes and the strength, in this order. The order
+// matters, because a recorded seed must keep giving the same plan.
 #include "runtime/simulation/faults/fault_plan.hpp"
 
 #include "runtime/simulation/random_stream.hpp"
@@ -96,6 +100,7 @@ intensity_profile profile_of(const generator_options& generator) {
   return profile;
 }
 
+/// Returns the relative frequency of `kind`: the generator's own, or else that of its level.
 std::uint64_t weight_of(const fault_traits& kind, const generator_options& generator) {
   if (auto given = generator.weights.find(kind.kind); given != generator.weights.end())
     return given->second;
@@ -210,16 +215,17 @@ std::vector<fault> draw_machine_faults(std::uint64_t seed, const std::vector<std
     // Draw the fault. It is dropped if the cluster has too few nodes for its kind.
     const auto lasts = random.between(profile.lasts_min, profile.lasts_max);
     const auto kind = kinds.sample(random);
-    fault f{start, lasts, kind, {}, 0};
+    fault f{.at = start, .lasts = lasts, .kind = kind, .nodes = {}};
     f.nodes = choose_targets(random, f.kind, nodes, generator.level, profile);
     f.amount = random_amount(random, f.kind, profile);
     if (f.nodes.size() >= traits_of(f.kind).nodes_min) faults.push_back(std::move(f));
   }
 }
 
-/// Returns the crashes of actors, in the order of their start. They come on top of the other
-/// faults, and from a random stream of their own, so that a program without actors loses no fault
-/// to them.
+/// Returns the crashes of actors, in the order of their start. Such a crash has no effect on a
+/// program without plain actors. If it took the place of another fault, that program would be
+/// tested less. The crashes therefore come on top of the other faults, from a random stream of
+/// their own.
 std::vector<fault> draw_actor_crashes(std::uint64_t seed, const generator_options& generator) {
   std::vector<fault> faults;
   const auto weight = weight_of(traits_of(fault_kind::crash_actor), generator);
@@ -234,7 +240,7 @@ std::vector<fault> draw_actor_crashes(std::uint64_t seed, const generator_option
 
     // At each time at which a fault could start, crash an actor by its share of all weights.
     if (random.between(1, total_weight) <= weight)
-      faults.push_back({start, {}, fault_kind::crash_actor, {}});
+      faults.push_back({.at = start, .lasts = {}, .kind = fault_kind::crash_actor, .nodes = {}});
   }
 }
 
@@ -266,7 +272,7 @@ std::string to_string(const fault_plan& plan) {
 
 fault_plan make_fault_plan(std::uint64_t seed, const std::vector<std::string>& nodes,
                            const generator_options& generator) {
-  fault_plan plan{{}, generator.length};
+  fault_plan plan{.faults = {}, .length = generator.length};
   if (nodes.empty()) return plan;
   std::ranges::merge(draw_machine_faults(seed, nodes, generator),
                      draw_actor_crashes(seed, generator), std::back_inserter(plan.faults), {},

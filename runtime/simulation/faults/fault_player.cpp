@@ -1,3 +1,13 @@
+// The path of one fault, whose functions are at the end of the file:
+//
+// 1. play() validates the fault, and schedule_fault() sets a timer for its start.
+// 2. begin_fault() finds out which node leads, and calls inject_fault().
+// 3. inject_fault() selects the function for the kind of fault. That function changes a node, a
+//    disk or the network, and returns an action that undoes the change.
+// 4. The undo action runs when the fault's duration has elapsed.
+//
+// Timers cannot be cancelled. Each one therefore remembers world::plan_generation, and does nothing
+// if heal_all() has raised that number meanwhile.
 #include "runtime/simulation/faults/fault_player.hpp"
 
 #include "runtime/simulation/faults/file_damage.hpp"
@@ -20,8 +30,13 @@ namespace understudy::sim {
 
 namespace {
 
-/// A slow handler runs ahead of the simulation, and has already read the clock at its end. The new
-/// rate therefore starts there, or the node's monotonic clock could go back.
+// -- Faults of one node
+
+/// Changes the rate of the clock of `target`.
+///
+/// A slow handler runs ahead of the simulation, and has already read the clock at its own end. If a
+/// slower rate started at the simulation's time, the next reading could be earlier than that one,
+/// and the monotonic clock would go back. A call into the node takes effect after the handler.
 void set_drift(const world& sim, node& target, std::int64_t ppm) {
   const auto change = [&] { target.clock().set_drift(ppm); };
   const bool is_ahead =
@@ -56,7 +71,9 @@ undo_action stop_gracefully(node& target, bool upgrade) {
   };
 }
 
-/// Lets the running and the next process of `target` exit without failing the run.
+/// Lets the running and the next process of `target` exit without failing the run. A node that
+/// finds its files damaged or replaced is right to refuse them, and either process may be the first
+/// to read them.
 void excuse_next_start(world& sim, const node& target) {
   sim.last_excused_start[target.name()] = target.start_count() + 1;
 }
@@ -118,6 +135,7 @@ undo_action change_address(world& sim, node& target, duration length) {
   return {};
 }
 
+/// Injects a fault that changes how the disk behaves, but not its files.
 undo_action inject_disk_fault(disk_image& disk, const fault& f) {
   switch (f.kind) {
     case fault_kind::slow_disk:
@@ -160,6 +178,7 @@ void degrade_links(world& sim, const node& target, const fault& f, int sign) {
   }
 }
 
+/// Makes each handler of the running process take `delay`. A delay of 0 ends that fault.
 void delay_handlers(node& target, duration delay) {
   if (target.running()) target.current_incarnation()->handler_delay = delay;
 }
@@ -214,6 +233,8 @@ undo_action inject_on_nodes(world& sim, const fault& f) {
   };
 }
 
+// -- Faults of links and of actors
+
 /// Returns the names of the members of the cluster or, if `members` is false, of all other nodes.
 std::vector<std::string> node_names(world& sim, bool members) {
   std::vector<std::string> names;
@@ -239,6 +260,7 @@ void cut_to_ring(sim_network& network, const fault& f) {
   for (std::size_t i = 0; i < count; ++i) {
     for (std::size_t j = i + 1; j < count; ++j) {
       const auto distance = std::min(j - i, count - (j - i));
+      // With three nodes, only the link between the first two is cut.
       const bool keeps_link = count == 3 ? i + j > 1 : distance <= reach;
       if (keeps_link) continue;
       network.cut_for(f.nodes[i], f.nodes[j], f.lasts);
@@ -289,6 +311,8 @@ void crash_one_actor(world& sim, const fault& f) {
     sim.log_event("no running actor matches the fault " + to_string(f), severity::warning);
   }
 }
+
+// -- Playing a plan
 
 undo_action inject_fault(world& sim, const fault& f) {
   if (inject_link_fault(sim, f)) return {};

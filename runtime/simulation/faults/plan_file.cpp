@@ -71,7 +71,10 @@ double read_amount(const toml_reader& reader, const fault_traits& kind) {
 fault read_fault(const toml_reader& reader) {
   reader.allow_only({"at", "lasts", "kind", "nodes", "amount", "actor"});
   const auto& kind = read_kind(reader, "kind", reader.string("kind"));
-  fault f{read_duration(reader, "at"), duration{0}, kind.kind, reader.strings_or("nodes", {}), 0};
+  fault f{.at = read_duration(reader, "at"),
+          .lasts = duration{0},
+          .kind = kind.kind,
+          .nodes = reader.strings_or("nodes", {})};
   if (reader.has("lasts")) f.lasts = read_duration(reader, "lasts");
   check_nodes(reader, kind, f.nodes);
   f.amount = read_amount(reader, kind);

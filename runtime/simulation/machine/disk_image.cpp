@@ -1,3 +1,10 @@
+// The contents of a simulated disk, and what a power loss does to them.
+//
+// As in POSIX, names and file contents become durable separately. The image has two trees that map
+// a path to a file, or to null for a directory. `current_` is what the process sees, and `durable_`
+// is what is certain to survive a power loss. `pending_changes_` lists the creations, renames and
+// removals that lead from `durable_` to `current_`. sync_directory() makes those of one directory
+// durable. Each file keeps its own unsynced writes in the same way (sim_file.hpp).
 #include "runtime/ports/disk.hpp"
 #include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/simulation/machine/sim_file.hpp"
@@ -198,6 +205,7 @@ void disk_image::remove_orphans() {
   }
 }
 
+// Applies `c` to one of the two trees. A null content stands for a directory.
 void disk_image::apply(tree& entries, const directory_change& c) {
   switch (c.type) {
     case directory_change::kind::add: entries[c.path] = c.content; return;

@@ -1,3 +1,6 @@
+// The `disk` and `file` ports of a simulated process. The disk_image holds the data, and outlives
+// the process. The ports reach it only through the process's disk_access, which cuts them off when
+// the process ends, possibly between two operations of one work item.
 #include "runtime/ports/disk.hpp"
 #include "runtime/simulation/machine/sim_disk.hpp"
 #include "runtime/simulation/machine/sim_file.hpp"
@@ -56,7 +59,8 @@ class file_port final : public understudy::file {
   status sync() override {
     auto* disk = access_->begin_operation();
     if (disk == nullptr) return dead_disk_error();
-    // The executor lets the time pass. This is the mean length of its work items on lane::log.
+    // No virtual time passes here, because the executor lets it pass for the whole work item. The
+    // statistics still need a duration, so they get the mean of the work items on lane::log.
     constexpr double sync_ns = 200'000;
     ++access_->syncs;
     access_->sync_time +=
@@ -164,7 +168,7 @@ class disk_port final : public understudy::disk {
 }  // namespace
 
 disk_image* disk_access::begin_operation() {
-  // The process has ended, or its power has failed in the middle of a work item.
+  // The process has ended, or a crash has interrupted its work item at this operation.
   if (image_ == nullptr || operations_left_ == 0) return nullptr;
   if (image_->is_shut_down_) {
     ++image_->stats_.errors;

@@ -96,7 +96,9 @@ class busy_heartbeat_port final : public understudy::busy_heartbeat {
       : incarnation_(std::move(process)) {}
 
   void begin_handler(const running_work& work) override {
-    // The scopes of one request may nest, but each message of a delivery is a handler of its own.
+    // The fault `slow_handlers` delays each handler once. A request may open nested scopes, and
+    // only the outermost counts. Background work is the exception: each message of a delivery has a
+    // nested scope, and is a handler of its own.
     const bool is_new = !incarnation_->handler_started_at ||
                         work.subject.kind == work_subject::category::background;
     incarnation_->handler_started_at = incarnation_->sim->now();

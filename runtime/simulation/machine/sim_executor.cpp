@@ -1,3 +1,14 @@
+// The simulator has no threads. Work that a real node gives to a thread runs here in one piece,
+// inside a timer or an event, and only its timing is simulated. There are four kinds:
+//
+// - run() and try_run_inline() take disk work. It waits in a lane, which is a FIFO queue.
+// - run_blocking() takes the attempt of an effect. It may run twice, so that tests find effects
+//   that are not idempotent.
+// - run_job() takes the job of a plain actor.
+// - run_parallel() takes items that would run on several threads at once.
+//
+// While the last three kinds run, `incarnation::blocking_time` points to a counter. simulate_work()
+// then adds to that counter, and does not block the event loop.
 #include "runtime/simulation/machine/sim_executor.hpp"
 
 #include "runtime/caf/post.hpp"
@@ -19,10 +30,12 @@ struct service_time {
 };
 // The range of work item durations for each lane. On the reference disk, a synced append takes 150
 // to 200 us, and one append in fifty takes much longer.
-constexpr service_time service_times[lane_count] = {{microseconds{120}, microseconds{280}},
-                                                    {microseconds{120}, microseconds{280}},
-                                                    {microseconds{100}, microseconds{1500}},
-                                                    {microseconds{100}, microseconds{3000}}};
+constexpr service_time service_times[lane_count] = {
+    {microseconds{120}, microseconds{280}},   // lane::log
+    {microseconds{120}, microseconds{280}},   // lane::sync
+    {microseconds{100}, microseconds{1500}},  // lane::bulk
+    {microseconds{100}, microseconds{3000}},  // lane::idle
+};
 constexpr double slow_probability = 0.02;
 constexpr int slow_factor = 12;
 
@@ -105,12 +118,14 @@ void executor_port::run_blocking(std::function<void()> work, caf::actor receiver
     incarnation_->sim->schedule_timer(*incarnation_, after, receiver, std::move(step));
   };
 
-  // One run of the work item. The time that it passes to simulate_work() is collected in `length`.
+  // What the timers below share.
   struct progress {
     std::optional<duration> length;  ///< What the last run passed to simulate_work().
     bool has_ended = false;
   };
   const auto item = std::make_shared<progress>();
+
+  // One run of the work item. The time that it passes to simulate_work() is collected in `length`.
   const task run{[process = incarnation_.get(), item, work = std::move(work)] {
     if (item->has_ended) return;
     process->blocking_time = &item->length.emplace();
@@ -120,7 +135,8 @@ void executor_port::run_blocking(std::function<void()> work, caf::actor receiver
 
   // The last step runs the callback, after the time that the work item has asked for.
   task finish{[process = incarnation_.get(), item, run, receiver, callback = std::move(callback)] {
-    if (!item->length) run();  // The timers of a busy process can overtake each other.
+    // The timers of a busy process can overtake each other, so this step may come before any run.
+    if (!item->length) run();
     item->has_ended = true;
     if (*item->length == duration{})
       callback();

@@ -1,3 +1,13 @@
+// The path of one frame, whose functions are at the end of the file:
+//
+// 1. send() decides whether the frame is rejected, dropped, reordered or duplicated.
+// 2. travel_time() computes its arrival: the wait for bandwidth, plus the delay on the wire, but no
+//    earlier than FIFO order allows.
+// 3. schedule_delivery() decides whether the frame is damaged, and queues an event.
+// 4. on_arrival() checks the link and the receiver again, and delivers the frame.
+//
+// Each random choice comes from the stream of the frame's own link, so traffic on one link never
+// changes the draws of another.
 #include "runtime/simulation/machine/sim_network.hpp"
 
 #include "messages/wire.hpp"
@@ -47,8 +57,8 @@ struct sim_network::link {
   link_rules rules;
   link_stats stats;
   link_queues queues;
-  duration cut_until{0};
-  duration clogged_until{0};
+  duration cut_until{0};      ///< The end of a temporary cut. `rules.cut` is the permanent one.
+  duration clogged_until{0};  ///< No frame that is sent now arrives before this time.
   std::uint64_t inflight_bytes = 0;
 };
 
@@ -227,6 +237,7 @@ double sim_network::burst_amount(fault_kind kind) const {
   return burst.until > world_.now() ? burst.amount : 0;
 }
 
+// Returns the larger of a link's own `amount` and that of the active burst of `kind`.
 double sim_network::with_burst(fault_kind kind, double amount) const {
   return std::max(amount, burst_amount(kind));
 }
@@ -382,6 +393,8 @@ void sim_network::on_arrival(std::size_t from, std::size_t to, frame f, bool dam
   }
 }
 
+// Accounts for a frame that ends with a process. If `is_unsent`, that process was its sender, which
+// has died before the frame left. Otherwise it was its receiver, which had not read the frame.
 void sim_network::on_dropped(std::size_t from, std::size_t to, const frame& f, bool is_unsent) {
   auto& l = link_at(from, to);
   l.inflight_bytes -= f.size();

@@ -12,15 +12,16 @@ namespace understudy::sim {
 /// What both ends of a connection share.
 struct pipe : std::enable_shared_from_this<pipe> {
   std::shared_ptr<incarnation> process;  ///< Null if the node was down.
-  std::optional<random_stream> random;   ///< Unset if the connection is exact.
-  byte_stream* node_end = nullptr;
-  std::string sent;      ///< The bytes from the client that the node has not read yet.
+  /// Splits and delays the bytes. Unset if the connection is exact, and so delivers them at once.
+  std::optional<random_stream> random;
+  byte_stream* node_end = nullptr;  ///< Null before the node accepts, and after it closes.
+  std::string sent;                 ///< The bytes from the client that the node has not read yet.
   std::string unread;    ///< The bytes from the node that wait while the client is not reading.
   std::string received;  ///< The bytes that the client has read.
   std::size_t single_bytes = 0;  ///< So many of the next bytes of `sent` arrive one by one.
-  bool has_input_ended = false;
-  bool is_closed = false;
-  bool is_reading = true;
+  bool has_input_ended = false;  ///< The client sends nothing more.
+  bool is_closed = false;        ///< One end has closed the connection in both directions.
+  bool is_reading = true;        ///< The client takes what the node writes.
 
   bool is_open() const { return process && process->alive && !is_closed; }
   /// Runs `event` in the node's process, after a short random delay unless the connection is exact.
@@ -143,7 +144,8 @@ simulated_connection::simulated_connection(sim::node& host, const std::string& k
 }
 
 void simulated_connection::send(std::string_view bytes) const {
-  // Random pieces alone would rarely end at the one place that a parser gets wrong.
+  // A parser may be wrong only if a read ends at one particular byte, which pieces of random size
+  // would rarely hit. Often, the first bytes therefore arrive one by one.
   constexpr std::size_t single_byte_run = 256;
   if (pipe_->random && pipe_->sent.empty())
     pipe_->single_bytes = pipe_->random->bernoulli(0.6) ? single_byte_run : 0;

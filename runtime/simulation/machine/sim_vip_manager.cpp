@@ -51,7 +51,7 @@ class sim_vip_manager final : public vip_manager {
 
     // The node holds the addresses from now on, although it learns that only later.
     tracker_.latest_hold_[node_] = tracker_.holds_.size();
-    tracker_.holds_.push_back({node_, tracker_.now(), virtual_time(until), false});
+    tracker_.holds_.push_back({.node = node_, .from = tracker_.now(), .to = virtual_time(until)});
     reply(std::move(receiver), std::move(callback), done{});
   }
 

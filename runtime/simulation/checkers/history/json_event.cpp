@@ -21,6 +21,7 @@ struct field {
 
 constexpr std::array<std::string_view, 7> field_names{"process", "type",    "f",      "key",
                                                       "value",   "time_ns", "version"};
+/// The index of each field in `field_names`.
 enum field_index { process, type, f, key_field, value, time_ns, version, field_count };
 using fields = std::array<field, field_count>;
 

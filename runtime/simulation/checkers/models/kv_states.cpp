@@ -1,3 +1,12 @@
+// Terms:
+//
+// - A result is a value that some get has returned. `encoded_operation::from` of a get is the index
+//   of its result in `read_values_`.
+// - A text is the argument of a put or an append. `encoded_operation::to` is its index in `texts_`.
+// - A position is the number of an invocation or a completion in the history.
+// - A mutation "enables" a get if it may contribute to the get's result. A change of the state
+//   "invalidates" a get if appends alone can no longer lead to its result. A put "restores" such a
+//   get if appends can lead there again.
 #include "runtime/simulation/checkers/models/kv_states.hpp"
 
 #include <algorithm>
@@ -15,6 +24,8 @@ std::uint64_t pack_pair(std::uint32_t a, std::uint32_t b) {
 }
 
 }  // namespace
+
+// -- Encoding the operations
 
 kv_states::kv_states(const history& hist, const std::vector<std::size_t>& subset, std::size_t until)
     : texts_(1) {
@@ -87,6 +98,8 @@ std::uint32_t kv_states::intern_text(const history_value& v) {
   return number;
 }
 
+// -- States and transitions
+
 // Fills in the latest positions of the gets whose results start with `p`.
 kv_states::prefix kv_states::with_read_bounds(prefix p) const {
   for (auto i = p.first; i < p.last; ++i) {
@@ -133,7 +146,8 @@ std::optional<object_states::state> kv_states::apply(state s, const encoded_oper
   const auto from = op.kind == kind::set ? dead : s;
   const auto [it, added] = transitions_.emplace(pack_pair(from, op.to), dead);
   if (added) {
-    const prefix all{1, static_cast<std::uint32_t>(read_values_.size()), 0};
+    // The empty string is a prefix of all results but null, which is entry 0.
+    const prefix all{.first = 1, .last = static_cast<std::uint32_t>(read_values_.size())};
     const auto base = op.kind == kind::set ? all : prefixes_[s];
     it->second = extend(base, texts_[op.to]);
   }
@@ -148,6 +162,8 @@ bool kv_states::is_consistent(state s, const encoded_operation& op) const {
   if (s == absent) return value.empty();
   return prefixes_[s].covers(op.from) && value.size() == prefixes_[s].length;
 }
+
+// -- Lookahead queries, with which the search prunes
 
 bool kv_states::can_enable(const encoded_operation& mutation, const encoded_operation& op) const {
   if (op.is_mutation()) return false;
@@ -194,6 +210,8 @@ bool kv_states::can_restore(const encoded_operation& mutation, const encoded_ope
   if (mutation.to == null_text) return true;
   return op.from != 0 && read_values_[op.from].value.starts_with(texts_[mutation.to]);
 }
+
+// -- The indexes for these queries
 
 void kv_states::index_restoring_puts() {
   // Find the last delete, and the last put of each text.

@@ -1,3 +1,15 @@
+// Terms:
+//
+// - To linearize an operation is to let it take effect at the current position of the history.
+// - A mutation is a `set` (an unconditional write), an append, or a cas (compare-and-set).
+// - An operation is pending from its invocation to its completion, and has a slot for that time. An
+//   open operation never completes, because its outcome is unknown.
+// - A mutation "enables" an operation if it may produce the state that this operation needs.
+// - A mutation is "hidden" if it is linearized just before a `set`, so that nothing sees its
+//   effect.
+//
+// The search calls on_invocation() for each new operation. At each completion, it asks
+// collect_moves() which mutations are worth trying, and tries each with linearize().
 #include "runtime/simulation/checkers/search/candidate_steps.hpp"
 
 #include <algorithm>
@@ -91,10 +103,12 @@ bool candidate_steps::is_dead_end(candidate_span c, object_states::state previou
   return false;
 }
 
-// Returns true if every operation that the mutation in slot `s` could enable is already invoked and
-// settled. Linearizing such a mutation gains nothing. Mutations that were hidden before the useless
-// mutation can take the same position, because no operation observes the state until the next
-// `set`.
+// Returns true if linearizing the mutation in slot `s` gains nothing, because every operation that
+// it could enable is already invoked and settled.
+//
+// If the mutation is a `set`, leaving it out also takes away the place before it, where other
+// mutations could hide. They lose nothing by that. No operation observes the state until the next
+// `set`, so they can take effect at the same position without it.
 bool candidate_steps::is_useless(candidate_span c, slot s) const {
   if (states_.last_enabled_invocation(operation_at(s)) > position_) return false;
 
@@ -128,7 +142,7 @@ std::optional<candidate_steps::step_result> candidate_steps::linearize(candidate
   if (!after) return {};
 
   // The mutation takes effect. A `set` first settles the mutations whose effects it overwrites.
-  step_result result{{c.begin(), c.end()}, false};
+  step_result result{.next = {c.begin(), c.end()}, .made_progress = false};
   auto& next = result.next;
   if (is_set(s)) hide_before_set(next);
   clear_bit(usable_bits(next), s);

@@ -18,6 +18,11 @@ constexpr std::array<std::size_t, 4> beam_widths{16, 256, 4096, unlimited};
 /// The memory and the time are checked once in this many steps.
 constexpr std::size_t steps_per_limit_check = 64;
 
+/// A pass with a limited beam tries at most `moves_per_candidate * beam_width + moves_extra` moves
+/// for each completion.
+constexpr std::size_t moves_per_candidate = 8;
+constexpr std::size_t moves_extra = 256;
+
 struct search_event {
   std::size_t position;
   std::uint32_t operation;
@@ -29,8 +34,9 @@ std::vector<search_event> events_of(const object_states& states) {
   std::vector<search_event> events;
   for (std::uint32_t i = 0; i < states.operations().size(); ++i) {
     const auto& op = states.operations()[i];
-    events.push_back({op.invoked_at, i, true});
-    if (!op.is_open()) events.push_back({op.completed_at, i, false});
+    events.push_back({.position = op.invoked_at, .operation = i, .is_invocation = true});
+    if (!op.is_open())
+      events.push_back({.position = op.completed_at, .operation = i, .is_invocation = false});
   }
   std::ranges::sort(events, {}, &search_event::position);
   return events;
@@ -141,7 +147,7 @@ class frontier_pass {
   /// because the completion is the last opportunity.
   void try_moves(candidate c, slot target) {
     std::vector<search_node> stack;
-    stack.push_back({std::move(c), true});
+    stack.push_back({.value = std::move(c), .allow_sets = true});
     std::vector<slot> moves;
     while (!stack.empty()) {
       const auto from = std::move(stack.back());
@@ -158,7 +164,7 @@ class frontier_pass {
     // A narrow pass also limits the work for each completion.
     if (beam_width_ != unlimited) {
       ++moves_tried_;
-      if (moves_tried_ > 8 * beam_width_ + 256) {
+      if (moves_tried_ > moves_per_candidate * beam_width_ + moves_extra) {
         pruned_ = true;
         return;
       }
@@ -183,6 +189,7 @@ class frontier_pass {
     stack.push_back({std::move(step->next), step->made_progress});
   }
 
+  /// Returns true, and records the reason in the outcome, if the memory or the time is used up.
   bool limit_reached() {
     if (!outcome_.undecided_reason.empty()) return true;
     ++limit_checks_;
@@ -202,14 +209,14 @@ class frontier_pass {
   std::size_t beam_width_;
   slot_table slots_;
   candidate_steps steps_;
-  candidate_set frontier_;
-  candidate_set next_;
-  candidate_set visited_;  ///< The candidates reached while processing the current completion.
+  candidate_set frontier_;  ///< The candidates before the current event.
+  candidate_set next_;      ///< The candidates after the current event.
+  candidate_set visited_;   ///< The candidates reached while processing the current completion.
   /// Like `visited_`, for candidates reached by a step that made no progress.
   candidate_set visited_without_progress_;
-  std::size_t moves_tried_ = 0;
-  std::size_t limit_checks_ = 0;
-  bool pruned_ = false;
+  std::size_t moves_tried_ = 0;   ///< Counts the moves for the current completion.
+  std::size_t limit_checks_ = 0;  ///< Counts the calls of limit_reached().
+  bool pruned_ = false;           ///< True once the beam has dropped a candidate or a move.
   frontier_outcome outcome_;
 };
 

@@ -3,6 +3,8 @@
 from hosts import EMULATED_TIMING, wait
 from support import REFERENCE, expect, manual, step
 
+DROP_INS = "/etc/systemd/system/understudy@kv.service.d"
+
 BALANCE_CONFIG = """
 [cluster]
 name = "dns"
@@ -73,6 +75,7 @@ def check_removal(host, cluster, package):
     host.run(f"dpkg --install {package.name}; systemctl start understudy@kv")
     expect(cluster.call(host, "EXISTS", "greeting") == "1", "a write is missing after a reinstallation")
 
+    host.run(f"rm -rf {DROP_INS}")  # The purge keeps an administrator's files.
     output = host.run("apt-get purge -y understudy")
     expect("keeping the data" in output and host.succeeds("test -e /var/lib/understudy/kv/data/MANIFEST"),
            f"the purge must keep the data, and say so:\n{output}")

@@ -5,11 +5,10 @@ import re
 import time
 
 from hosts import EMULATED_TIMING, in_parallel, wait
-from installation import check_other_programs, check_removal, check_unit
+from installation import DROP_INS, check_other_programs, check_removal, check_unit
 from support import SOURCE, attempt, expect, manual, run, step
 from writers import REDIS_PORT, Connection, Writers
 
-DROP_INS = "/etc/systemd/system/understudy@kv.service.d"
 # The guide promises about a second. The rest is a margin for a split vote, and for the client's own timeout.
 FAILOVER_SECONDS_MAX = 10
 
@@ -210,5 +209,4 @@ def check_machines(hosts, virtual_address, package, shop, work):
     cluster.create()
     check_faults(cluster, package)
     check_other_programs(hosts[0], shop)
-    hosts[0].run(f"rm -rf {DROP_INS}")  # The purge keeps an administrator's files.
     check_removal(hosts[0], cluster, package)

@@ -26,7 +26,6 @@ SHOP_CONFIG = """
 name = "tickets"
 profile = "lan"
 [service.shop]
-state = "rocksdb"
 [[node]]
 name = "a"
 address = "127.0.0.1:7401"
@@ -46,6 +45,8 @@ def check_unit(host):
     expect(not findings, f"systemd-analyze verify reports:\n{findings}")
     print("  " + host.run("systemd-analyze security --threshold=20 understudy@kv.service").splitlines()[-1])
     expect(host.unit("ActiveState") == "inactive", "the installation has started a node")
+    # The cluster keeps its records in memory, so this node shows that RocksDB works in the sandbox.
+    host.run("""sed -i '/^.service.kv.$/a state = "rocksdb"' /etc/understudy/kv.toml""")
     host.run("cat >>/etc/understudy/kv.toml", input=timing_for(host))
     host.run(manual("single node", REFERENCE))
     expect(host.unit("Result") == "success", "the node did not stop cleanly")

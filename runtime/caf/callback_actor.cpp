@@ -1,4 +1,10 @@
-// Implements callback_actor.hpp and caf_message.hpp.
+// Implements callback_actor.hpp and caf_message.hpp, the bridge to ordinary CAF actors.
+//
+// The project builds with both CAF 1.x and CAF 0.17, whose low-level interfaces differ.
+// UNDERSTUDY_CAF_1 (version.hpp) is true for the former. The file has three parts:
+// 1. What differs between the two versions, written once for each.
+// 2. The actors that callback_actor.hpp creates or adapts.
+// 3. The conversion between the outcome of a call and a caf::error, in both directions.
 #include "runtime/caf/callback_actor.hpp"
 
 #include <caf/actor_system.hpp>
@@ -12,6 +18,10 @@ namespace understudy {
 
 #if UNDERSTUDY_CAF_1
 
+// -- CAF 1.x
+
+/// CAF delivers a message by calling enqueue(). This actor runs its callback there, instead of
+/// queuing the message.
 struct callback_actor final : caf::abstract_actor {
   callback_actor(caf::actor_config& config, std::function<void(caf_mail)> f)
       : abstract_actor(config), receive(std::move(f)) {}
@@ -21,7 +31,7 @@ struct callback_actor final : caf::abstract_actor {
   }
   const char* name() const override { return "understudy.handle"; }
   void force_close_mailbox() override {}
-  void setup_metrics() {}
+  void setup_metrics() {}  // caf::make_actor() calls this function.
 
   std::function<void(caf_mail)> receive;
 };
@@ -32,6 +42,7 @@ caf::type_id_t detail::add_caf_type(const caf::detail::meta_object& type) {
   return next++;
 }
 
+/// Returns the error `kind` with the payload `context`.
 static caf::error with_context(call_error kind, caf::message context) {
   return {kind, std::move(context)};
 }
@@ -46,6 +57,9 @@ caf::message make_ping() {
 
 #else
 
+// -- CAF 0.17
+
+/// See the version for CAF 1.x.
 struct callback_actor final : caf::monitorable_actor {
   callback_actor(caf::actor_config& config, std::function<void(caf_mail)> f)
       : monitorable_actor(config), receive(std::move(f)) {}
@@ -56,6 +70,7 @@ struct callback_actor final : caf::monitorable_actor {
   std::function<void(caf_mail)> receive;
 };
 
+/// In this version, an error is a number and an atom that names its category.
 static caf::error with_context(call_error kind, caf::message context) {
   return {static_cast<std::uint8_t>(kind), caf::atom("understudy"), std::move(context)};
 }
@@ -70,6 +85,8 @@ caf::message make_ping() {
 
 #endif
 
+// -- Actors
+
 caf::actor make_callback_actor(caf::actor_system& system, std::function<void(caf_mail)> f) {
   caf::actor_config config;
   return caf::make_actor<callback_actor, caf::actor>(system.next_actor_id(), system.node(), &system,
@@ -78,6 +95,7 @@ caf::actor make_callback_actor(caf::actor_system& system, std::function<void(caf
 
 caf::actor keep_exception_text(caf::actor unstarted) {
 #if !UNDERSTUDY_CAF_1
+  // CAF 1.x puts the text into the exit reason by itself. CAF 0.17 needs this handler.
   static_cast<caf::scheduled_actor*>(caf::actor_cast<caf::abstract_actor*>(unstarted))
       ->set_exception_handler([](std::exception_ptr& thrown) {
         try {
@@ -92,17 +110,36 @@ caf::actor keep_exception_text(caf::actor unstarted) {
   return unstarted;
 }
 
+// -- Errors
+
+namespace {
+
+/// The context of a call_error is a tuple. These are the positions of its elements.
+constexpr std::size_t error_text_index = 0;
+constexpr std::size_t error_code_index = 1;
+constexpr std::size_t error_is_temporary_index = 2;
+
+/// Returns a call_error whose context has that layout.
+caf::error make_call_error(call_error kind, std::string text, std::string code, bool is_temporary) {
+  return with_context(kind, caf::make_message(std::move(text), std::move(code), is_temporary));
+}
+
+}  // namespace
+
 caf::error make_error(call_error kind, std::string text, std::string code) {
-  return with_context(kind,
-                      caf::make_message(std::move(text), std::move(code), /*is_temporary=*/false));
+  return make_call_error(kind, std::move(text), std::move(code), /*is_temporary=*/false);
 }
 
 caf::error error_of_outcome(const call_outcome& ended) {
-  const auto status = http_status_of(ended.kind, ended.reason);
   // These statuses tell an HTTP client to try again later, so they define what is temporary.
-  return with_context(
-      ended.kind == outcome_kind::rejected ? call_error::rejected : call_error::unknown,
-      caf::make_message(ended.text, ended.code, status == 503 || status == 507));
+  constexpr int service_unavailable = 503;
+  constexpr int insufficient_storage = 507;
+  const auto status = http_status_of(ended.kind, ended.reason);
+  const bool is_temporary = status == service_unavailable || status == insufficient_storage;
+
+  const auto kind =
+      ended.kind == outcome_kind::rejected ? call_error::rejected : call_error::unknown;
+  return make_call_error(kind, ended.text, ended.code, is_temporary);
 }
 
 call_outcome outcome_of_error(caf::actor_system& system, const caf::error& error) {
@@ -115,19 +152,21 @@ call_outcome outcome_of_error(caf::actor_system& system, const caf::error& error
     return error.category() == other.category();
   };
   const auto& context = error.context();
-  const bool has_parts = has_category_of(call_error::unknown) &&
-                         context.match_elements<std::string, std::string, bool>();
-  auto text = has_parts ? context.get_as<std::string>(0) : exit_reason_text(system, error);
+  const bool is_call_error = has_category_of(call_error::unknown) &&
+                             context.match_elements<std::string, std::string, bool>();
+  auto text = is_call_error ? context.get_as<std::string>(error_text_index)
+                            : exit_reason_text(system, error);
+
   // CAF's own errors, such as a timeout or the actor's end, do not say whether the handler has run.
   if (error == call_error::unknown || has_category_of(caf::sec::runtime_error) ||
       has_category_of(caf::exit_reason::kill))
     return {outcome_kind::unknown, message::Reason::NONE, std::move(text)};
 
   // Any other error is the application's way to reject the request.
-  const bool is_temporary = has_parts && context.get_as<bool>(2);
+  const bool is_temporary = is_call_error && context.get_as<bool>(error_is_temporary_index);
   return call_outcome::rejected(
       is_temporary ? message::Reason::OVERLOADED : message::Reason::FAILED, std::move(text),
-      has_parts ? context.get_as<std::string>(1) : "");
+      is_call_error ? context.get_as<std::string>(error_code_index) : "");
 }
 
 }  // namespace understudy

@@ -1,6 +1,8 @@
-// The *relay* is the actor that drives a service's background work. It changes no record itself,
-// but submits OutboxRequests, which the class outbox_step executes in the partition.
-// bind_service(), at the end of the file, adds that request and Invoke to a service.
+// The file has three parts:
+// 1. The class outbox_step executes an OutboxRequest in a partition. These requests come from the
+//    *relay*, the actor that drives a service's background work, and that changes no record itself.
+// 2. Free functions execute and classify the built-in requests, among them Invoke.
+// 3. bind_service() adds these requests to a service.
 //
 // A message from one partition to another takes three requests:
 // 1. FETCH_MESSAGES reads it from the sender's *channel*, a queue with numbered messages.
@@ -14,6 +16,13 @@
 //
 // A request that calls view_.read_only() needs no log entry. One that calls view_.use_reserve()
 // frees space, and so is accepted even by a node whose memory or disk is full.
+//
+// Further terms:
+// - The *work index* is the local replica's in-memory list of pending work.
+// - A *procedure* is stored background work, which fires like a timer.
+// - A *slice* is the time for which one request may run handlers. The rest waits for the next.
+// - Crashes are counted against the work that was running, by its work_id. Work that has crashed
+//   two nodes is *parked*: it does not run again.
 #include "runtime/entity/builtin_requests.hpp"
 
 #include "runtime/entity/node_environment.hpp"
@@ -42,6 +51,8 @@ constexpr std::size_t dead_letters_listed_max = 100;
 constexpr std::size_t events_per_reply_max = 8;
 /// How much a clock that goes back may prolong a backup's pause.
 constexpr std::chrono::minutes pause_clock_tolerance{1};
+/// A partition has at most one pause, so its record needs no name.
+constexpr const char* pause_record_name = "";
 
 /// Fills `reply.records` from `all`, a list of record_bytes that all have a value.
 template <class Range>
@@ -50,7 +61,7 @@ void set_records(OutboxReply::Builder reply, const Range& all) {
   for (unsigned i = 0; i < listed.size(); ++i) listed.set(i, data_of(*all[i]));
 }
 
-/// Returns true for the steps that every message takes.
+/// Returns true for the requests that every message takes.
 bool is_per_message(OutboxRequest::Reader request) {
   return request.isDeliver() || request.isAcknowledge();
 }
@@ -108,69 +119,9 @@ class outbox_step {
   }
 
  private:
-  /// Adds the next chunk of records to the local work index. The request changes no record.
-  void rebuild_index(std::uint64_t incarnation) {
-    // The index is in this process's memory. If the request was routed to another node, it would
-    // fill the wrong index.
-    if (incarnation != host_.incarnation())
-      throw overload_error{"the local replica is not serving yet"};
-    view_.read_only();
-    owner_.index.continue_scan(partition_, view_);
-  }
+  // -- Messages
 
-  /// Erases delivered messages. This frees space, and so may use the reserves like a delete.
-  void acknowledge(OutboxRequest::Acknowledge::Reader request) {
-    if (outbox_.acknowledge(request.getChannel().cStr(), request.getThrough()))
-      view_.use_reserve();
-    else
-      view_.read_only();
-  }
-
-  /// Makes a write that has no meaning, so that the relay can wait for its commit. The record is
-  /// named after this node, so the write never conflicts with that of another replica.
-  void write_barrier() {
-    outbox_.put(section::barrier, host_.node_name(),
-                serialize<message::ChannelPosition>([](auto) {}));
-  }
-
-  /// Stops the delivery of messages for a while, so that a backup sees no message in two states.
-  void pause_delivery(OutboxRequest::PauseDelivery::Reader request) {
-    outbox_.put(section::pause, "", serialize<message::DeliveryPause>([&](auto pause) {
-                  pause.setBackupId(request.getBackupId());
-                  pause.setUntilMillis(view_.now_ms() + request.getMillis());
-                }));
-  }
-
-  void resume_delivery(std::uint64_t backup_id) {
-    const stored_record<message::DeliveryPause> pause{outbox_.get(section::pause, "")};
-    // The pause has expired, or another backup has replaced it.
-    if (!pause.exists() || pause->getBackupId() != backup_id) {
-      reply_.setPauseEndedEarly(true);
-      return;
-    }
-    outbox_.erase(section::pause, "");
-  }
-
-  /// Returns true while a backup pauses the delivery, and erases a pause that has expired. When the
-  /// backup then fails to find its pause, it knows that messages may have moved between its
-  /// snapshots, without having to compare clocks.
-  bool is_delivery_paused() {
-    const stored_record<message::DeliveryPause> pause{outbox_.get(section::pause, "")};
-    if (!pause.exists()) return false;
-    // A clock that was a day ahead and has been corrected must not pause the delivery for a day.
-    const std::chrono::milliseconds remaining{pause->getUntilMillis() - view_.now_ms()};
-    const auto remaining_max =
-        delivery_pause_timeouts * host_.node().timing.request_timeout + pause_clock_tolerance;
-    if (remaining.count() > 0 && remaining <= remaining_max) return true;
-    outbox_.erase(section::pause, "");
-    return false;
-  }
-
-  /// Returns true if the request must leave the remaining messages or timers to a later request.
-  bool must_yield(const speculation& ahead) const {
-    return dispatcher_.is_batch_full() || ahead.is_slice_over(host_.node().ports.clock->now());
-  }
-
+  /// Runs the handlers of a batch of messages, unless a backup has paused the delivery.
   void deliver(OutboxRequest::Deliver::Reader delivery) {
     const bool is_paused = is_delivery_paused();
     reply_.setIsPostponed(is_paused);
@@ -183,46 +134,10 @@ class outbox_step {
     if (!has_received) view_.read_only();
   }
 
-  /// Ends an effect. If its sender wants the result, that is a message from this partition to
-  /// itself, the *answer*. If no other message is ahead of it, this request also delivers and
-  /// erases the answer, which saves a commit.
-  void finish_effect(OutboxRequest::FinishEffect::Reader result) {
-    const auto channel = channel_name{owner_.name(), partition_, /*writer=*/0}.text();
-    // The number of the channel's last message. The answer will get the next number.
-    const auto last = stored_position(outbox_.get(section::tail, channel))->getNumber();
-
-    // The total tells the relay whether this request has ended the effect.
-    reply_.setTotal(outbox_.get(section::effect, text_of(result.getKey())) ? 1 : 0);
-    dispatcher_.effects().finish(result);
-
-    // The answer must not overtake earlier messages of its channel, nor pass a backup's pause.
-    if (!result.getDeliversAnswer() || owner_.is_multi_writer || is_delivery_paused()) return;
-    const auto handled = stored_position(outbox_.get(section::inbox, channel))->getNumber();
-    if (handled != last) return;
-
-    // There is no answer unless the sender wants one.
-    const auto stored = outbox_.get(section::message, message_name(channel, last + 1));
-    if (!stored) return;
-    const std::string bytes{*stored};
-    if (receive(channel, std::array{data_of(bytes)}))
-      outbox_.acknowledge(channel, reply_.getThrough());
-  }
-
-  /// Returns the id under which crashes in the handler of `sent` are counted. The answer of an
-  /// effect is identified by its effect, and not by its number. After a crash in its handler, the
-  /// effect may run again and send a new answer. With a new id each time, the answer would never be
-  /// parked, and the crashes would never end.
-  work_id work_of(const std::string& source, message::StoredMessage::Reader sent) const {
-    if (is_answer_of_effect(sent))
-      return key_hash(fmt::format("{}/{}/{}/{}", owner_.name(), partition_,
-                                  sent.getAnsweredEffectId().cStr(), sent.getTicket()));
-    return key_hash(fmt::format("{}/{}/{}/{}/{}", owner_.name(), partition_, source,
-                                sent.getCreatedMillis(), sent.getNumber()));
-  }
-
   /// Handles the messages after the channel's inbox position in order, and advances the position in
   /// the same log entry. The position makes a repeated delivery harmless.
-  /// @returns false if the first message must wait.
+  /// Sets the reply's `through` to the last message that the sender may erase.
+  /// @returns false if there is no such message, because the first one must wait.
   template <class Messages>
   bool receive(const std::string& source, const Messages& messages) {
     inbox handled{*stored_position{outbox_.get(section::inbox, source)}};
@@ -241,23 +156,12 @@ class outbox_step {
     while (next < messages.size()) {
       const stored_message sent{messages[next]};
       ++next;
-      if (!handled.is_duplicate(process_of(*sent), sent->getCreatedMillis(), sent->getNumber())) {
+      if (handled.is_duplicate(process_of(*sent), sent->getCreatedMillis(), sent->getNumber())) {
+        check_duplicate(source, sent->getNumber(), handled.last_number());
+      } else {
         if (must_yield(ahead)) break;
-        const auto result = dispatcher_.receive(work_of(source, *sent), *sent);
-        if (!has_run(result)) {
-          reply_.setBlocked(std::get<waits>(result).cause);
-          break;
-        }
-        check_sequence(source, sent->getNumber(), handled.last_number());
-        handled.advance(*sent);
-      } else if (sent->getNumber() > handled.last_number() && !owner_.is_multi_writer) {
-        // A true duplicate has a number that was already handled. This message has a higher number,
-        // but an older time, so tell the operator that it is dropped.
-        events_.push_back(fmt::format(
-            "{} ignores message {} from {}, because the message is older than the last handled "
-            "message; if the sender was restored from a backup, check its clock",
-            group_name(owner_.name(), view_.partition()), sent->getNumber(),
-            channel_name::parse(source).group()));
+        const bool is_handled = handle_new_message(source, *sent, handled);
+        if (!is_handled) break;
       }
 
       // The sender may erase the message, also if it was a duplicate.
@@ -265,12 +169,38 @@ class outbox_step {
       through.setCreatedMillis(sent->getCreatedMillis());
     }
 
+    // Messages are numbered from 1, so 0 means that the loop has consumed none.
+    if (through.getNumber() == 0) return false;
+
     // Write the position even if all messages were duplicates. Their first delivery may not be
     // committed yet, and the write makes the reply wait for that, before the sender erases them.
-    if (through.getNumber() == 0) return false;
     reply_.setHasCausedWork(outbox_.written_bytes() > 0);
     outbox_.put(section::inbox, source, handled.to_record());
     return true;
+  }
+
+  /// Passes `sent` to the dispatcher, and advances `handled`. Returns false if the message must
+  /// wait, and gives the reason in the reply.
+  bool handle_new_message(const std::string& source, message::StoredMessage::Reader sent,
+                          inbox& handled) {
+    const auto result = dispatcher_.receive(work_of(source, sent), sent);
+    if (!has_run(result)) {
+      reply_.setBlocked(std::get<waits>(result).cause);
+      return false;
+    }
+    check_sequence(source, sent.getNumber(), handled.last_number());
+    handled.advance(sent);
+    return true;
+  }
+
+  /// Reports a message that is dropped as a duplicate, but may be new. A true duplicate has a
+  /// number that was already handled, whereas this one has a higher number and an older time.
+  void check_duplicate(const std::string& source, std::uint64_t number, std::uint64_t last) {
+    if (number <= last || owner_.is_multi_writer) return;
+    events_.push_back(fmt::format(
+        "{} ignores message {} from {}, because the message is older than the last handled "
+        "message; if the sender was restored from a backup, check its clock",
+        group_name(owner_.name(), view_.partition()), number, channel_name::parse(source).group()));
   }
 
   /// Reports a channel whose numbers do not continue. With several writers, a replica may simply
@@ -285,7 +215,35 @@ class outbox_step {
                     to, number, last, from, number > last ? to : from));
   }
 
-  /// Fires the timers and procedures that are due.
+  /// Returns the id under which crashes in the handler of `sent` are counted. The answer of an
+  /// effect is identified by its effect, and not by its number. After a crash in its handler, the
+  /// effect may run again and send a new answer. With a new id each time, the answer would never be
+  /// parked, and the crashes would never end.
+  work_id work_of(const std::string& source, message::StoredMessage::Reader sent) const {
+    if (is_answer_of_effect(sent))
+      return key_hash(fmt::format("{}/{}/{}/{}", owner_.name(), partition_,
+                                  sent.getAnsweredEffectId().cStr(), sent.getTicket()));
+    return key_hash(fmt::format("{}/{}/{}/{}/{}", owner_.name(), partition_, source,
+                                sent.getCreatedMillis(), sent.getNumber()));
+  }
+
+  /// Returns true if the request must leave the remaining messages or timers to a later request.
+  bool must_yield(const speculation& ahead) const {
+    return dispatcher_.is_batch_full() || ahead.is_slice_over(host_.node().ports.clock->now());
+  }
+
+  /// Erases delivered messages. This frees space, and so may use the reserves like a delete.
+  void acknowledge(OutboxRequest::Acknowledge::Reader request) {
+    if (outbox_.acknowledge(request.getChannel().cStr(), request.getThrough()))
+      view_.use_reserve();
+    else
+      view_.read_only();
+  }
+
+  // -- Timers
+
+  /// Fires the timers and procedures `names`, which the relay believes to be due. With
+  /// `only_reclaims`, fires only those that free space.
   void fire_timers(capnp::List<capnp::Data>::Reader names, bool only_reclaims) {
     // Without names, the relay only asks for the time.
     if (names.size() == 0) {
@@ -293,8 +251,11 @@ class outbox_step {
       return;
     }
 
+    std::uint64_t fired_count = 0;
     std::vector<record_bytes> waiting;           // These need an upgrade, or have crashed a node.
     std::vector<capnp::Data::Reader> congested;  // These wait for a backlog to shrink.
+
+    // As in receive(), the handlers that follow a slow one run ahead on other threads.
     unsigned next = 0;
     speculation ahead{host_, slice_end_, [&] {
                         for (auto i = next; i < names.size(); ++i)
@@ -306,7 +267,7 @@ class outbox_step {
       const auto name = text_of(each);
       const auto result = dispatcher_.fire(name, only_reclaims);
       if (has_run(result)) {
-        reply_.setTotal(reply_.getTotal() + 1);
+        ++fired_count;
         // A resume procedure handles one of the messages that were set aside for an entity, each
         // time it fires. Keep firing it while there is time.
         if (name.starts_with(scheduled_name(section::procedure, resume_procedure_name(""))))
@@ -320,11 +281,16 @@ class outbox_step {
       }
     }
 
-    // The relay postpones both kinds, so that they do not crowd out the others.
+    reply_.setTotal(fired_count);
+    if (fired_count == 0) view_.read_only();
+
+    // The relay postpones the waiting and the congested ones, so that they do not crowd out the
+    // others.
     set_records(reply_, waiting);
     if (!only_reclaims) reply_.setCongestedJobs(kj::arrayPtr(congested.data(), congested.size()));
-    if (reply_.getTotal() == 0) view_.read_only();
   }
+
+  // -- Effects
 
   /// Returns one record per name, up to the size of a batch. A finished effect has an empty record.
   void fetch_effects(capnp::List<capnp::Data>::Reader names) {
@@ -344,6 +310,37 @@ class outbox_step {
     set_records(reply_, found);
   }
 
+  /// Ends an effect. If its sender wants the result, that is a message from this partition to
+  /// itself, the *answer*. If no other message is ahead of it, this request also delivers and
+  /// erases the answer, which saves a commit.
+  void finish_effect(OutboxRequest::FinishEffect::Reader result) {
+    const auto channel = channel_name{owner_.name(), partition_, /*writer=*/0}.text();
+    // The number of the channel's last message. The answer will get the next number.
+    const auto last = stored_position(outbox_.get(section::tail, channel))->getNumber();
+
+    // The reply counts the effects that this request ends. A repeated request ends none.
+    const bool is_pending = outbox_.get(section::effect, text_of(result.getKey())).has_value();
+    reply_.setTotal(is_pending ? 1 : 0);
+    dispatcher_.effects().finish(result);
+
+    // The answer must not overtake earlier messages of its channel, nor pass a backup's pause.
+    if (!result.getDeliversAnswer() || owner_.is_multi_writer || is_delivery_paused()) return;
+    const auto handled = stored_position(outbox_.get(section::inbox, channel))->getNumber();
+    if (handled != last) return;
+
+    // There is no answer unless the sender wants one.
+    const auto stored = outbox_.get(section::message, message_name(channel, last + 1));
+    if (!stored) return;
+
+    // Deliver the answer, and erase it up to the position that receive() has put into the reply.
+    const std::string bytes{*stored};
+    if (receive(channel, std::array{data_of(bytes)}))
+      outbox_.acknowledge(channel, reply_.getThrough());
+  }
+
+  // -- Dead letters
+
+  /// Returns one page of the dead letters whose ids follow `after`.
   void list_dead_letters(std::string_view after) {
     view_.read_only();
     std::vector<std::string> ids;  // One more than a page, to learn whether the page is the last.
@@ -395,6 +392,63 @@ class outbox_step {
     dead_letter_resolver{dispatcher_}.discard(*stored_message{bytes});
   }
 
+  // -- Backups
+
+  /// Stops the delivery of messages for a while, so that a backup sees no message in two states.
+  void pause_delivery(OutboxRequest::PauseDelivery::Reader request) {
+    outbox_.put(section::pause, pause_record_name,
+                serialize<message::DeliveryPause>([&](auto pause) {
+                  pause.setBackupId(request.getBackupId());
+                  pause.setUntilMillis(view_.now_ms() + request.getMillis());
+                }));
+  }
+
+  void resume_delivery(std::uint64_t backup_id) {
+    const stored_record<message::DeliveryPause> pause{
+        outbox_.get(section::pause, pause_record_name)};
+    // The pause has expired, or another backup has replaced it.
+    if (!pause.exists() || pause->getBackupId() != backup_id) {
+      reply_.setPauseEndedEarly(true);
+      return;
+    }
+    outbox_.erase(section::pause, pause_record_name);
+  }
+
+  /// Returns true while a backup pauses the delivery, and erases a pause that has expired. When the
+  /// backup then fails to find its pause, it knows that messages may have moved between its
+  /// snapshots, without having to compare clocks.
+  bool is_delivery_paused() {
+    const stored_record<message::DeliveryPause> pause{
+        outbox_.get(section::pause, pause_record_name)};
+    if (!pause.exists()) return false;
+    // A clock that was a day ahead and has been corrected must not pause the delivery for a day.
+    const std::chrono::milliseconds remaining{pause->getUntilMillis() - view_.now_ms()};
+    const auto remaining_max =
+        delivery_pause_timeouts * host_.node().timing.request_timeout + pause_clock_tolerance;
+    if (remaining.count() > 0 && remaining <= remaining_max) return true;
+    outbox_.erase(section::pause, pause_record_name);
+    return false;
+  }
+
+  // -- The relay's housekeeping
+
+  /// Adds the next chunk of records to the local work index. The request changes no record.
+  void rebuild_index(std::uint64_t incarnation) {
+    // The index is in this process's memory. If the request was routed to another node, it would
+    // fill the wrong index.
+    if (incarnation != host_.incarnation())
+      throw overload_error{"the local replica is not serving yet"};
+    view_.read_only();
+    owner_.index.continue_scan(partition_, view_);
+  }
+
+  /// Makes a write that has no meaning, so that the relay can wait for its commit. The record is
+  /// named after this node, so the write never conflicts with that of another replica.
+  void write_barrier() {
+    outbox_.put(section::barrier, host_.node_name(),
+                serialize<message::ChannelPosition>([](auto) {}));
+  }
+
   /// Adds the first few events of each kind to the reply, from which the relay logs them.
   void report_events() {
     events_.resize(std::min(events_.size(), events_per_reply_max));
@@ -418,9 +472,11 @@ class outbox_step {
   node_environment environment_;
   dispatcher dispatcher_;
   outbox& outbox_;
-  std::vector<std::string> events_;
+  std::vector<std::string> events_;  ///< Sentences for the operator's log.
   time_point slice_end_ = host_.node().ports.clock->now() + slice_time;
 };
+
+// -- Executing and classifying requests
 
 /// Executes `request`, and writes its OutboxReply to `reply`.
 void execute_outbox_request(const entity_host& host, const hosted_service& owner, record_view& view,
@@ -437,7 +493,8 @@ void execute_outbox_request(const entity_host& host, const hosted_service& owner
   reply.getRoot<capnp::AnyPointer>().setCanonicalAs<OutboxReply>(result.asReader());
 }
 
-/// Returns true if `request` is of a kind that a watch repeats.
+/// Returns true if `request` only reads: the state (type 0), an open request, or through a
+/// read-only handler. A client that watches an entity repeats such a request after each change.
 bool is_read(const hosted_service& owner, message::Invoke::Reader request) {
   if (request.getType() == 0 || request.hasResume()) return !request.getCancels();
   const auto* entity = owner.find(request.getEntity().cStr());
@@ -495,6 +552,8 @@ void execute_invoke(const entity_host& host, const hosted_service& owner, record
 }
 
 }  // namespace
+
+// -- Public functions
 
 service bind_service(const std::shared_ptr<const entity_host>& host, const hosted_service& owner) {
   auto bound = owner.definition;

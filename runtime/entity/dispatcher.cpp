@@ -18,6 +18,7 @@
 //   serves a request. A *continuation* runs the next function of a flow.
 // - A *procedure* is stored background work, which fires like a timer. The schema calls it a Job.
 //   An entity has a *resume procedure* for as long as messages to it are set aside.
+// - The *verdict* on work follows from its crashes: run it, wait before its one retry, or park it.
 // - Work is *parked* if it ends without its handler, because an operator has asked for that, or
 //   because it has crashed two nodes. A work_id identifies the work when crashes are counted.
 #include "runtime/entity/dispatcher.hpp"
@@ -189,7 +190,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
 void dispatcher::resume(const detail::receiver_info& entity, message::Invoke::Reader request,
                         message::LateReply::Builder out) {
   const std::string id = request.getResume();
-  find_late_reply({request}, id, out);
+  find_late_reply({.call = request}, id, out);
   // Most clients only poll the request, which changes nothing.
   const bool must_cancel = request.getCancels() && out.isOpen();
   if (!must_cancel) {
@@ -205,7 +206,7 @@ void dispatcher::resume(const detail::receiver_info& entity, message::Invoke::Re
   }
 
   // The request may stay open until its flow has been undone, so read its state again.
-  find_late_reply({request}, id, out);
+  find_late_reply({.call = request}, id, out);
 }
 
 void dispatcher::call(const target& to, const handler_input& input, capnp::MessageBuilder& reply) {
@@ -293,29 +294,42 @@ dispatcher::target dispatcher::find_target(StoredMessage::Reader pending) const 
 
 /// Work waits in these cases, which are checked in this order:
 /// 1. Its sender wants an answer, but this node does not know the sender's service.
-/// 2. The receiver's flow has started a step that this version lacks.
-/// 3. This version lacks the receiver's type, the handler, or a field that the message sets.
-/// 4. The work has crashed a node, and its one retry is not due yet.
+/// 2. This version of the program cannot handle it; see reason_to_upgrade().
+/// 3. It has crashed a node, and its one retry is not due yet.
 std::optional<std::string> dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pending) {
   const auto sender = pending.getSender();
-  const auto receiver = pending.getReceiver();
   if (pending.getWantsAnswer() && !outbox_.can_answer(pending))
     return fmt::format("{} wants an answer, but this node has no service {}; finish the upgrade",
                        describe(sender), sender.getService().cStr());
 
-  // Work that will run no code of the program needs no particular version. That is true of work
-  // that a rule parks, of an abandonment, and of the cancellation of a request that has already
-  // ended.
+  // The other two cases do not apply to work that will run no code of the program: work that a rule
+  // parks, an abandonment, and the cancellation of a request that has already ended.
   if (work != no_work_id && outcomes_.find_park_rule(pending)) return std::nullopt;
-  const auto [entity, handler] = find_target(pending);
-  if (is_abandonment(pending) || (is_cancellation(pending) && !find_by_ticket(outbox_, pending)))
-    return std::nullopt;
+  if (is_abandonment(pending)) return std::nullopt;
+  if (is_cancellation(pending) && !find_by_ticket(outbox_, pending)) return std::nullopt;
 
-  // The entity may have a flow if its type has steps. An earlier version may also have started one,
-  // which shows in an input of a step, or in a message of the framework.
-  bool needs_handler = is_for_program(pending);
-  const bool may_have_flow =
-      entity != nullptr && (!entity->steps.empty() || is_input_of_step(pending) || !needs_handler);
+  if (auto reason = reason_to_upgrade(pending)) return reason;
+  if (environment_.verdict(work) == crash_verdict::wait)
+    return "a message to " + describe(pending.getReceiver()) +
+           " has crashed a node, and will be retried once";
+  return std::nullopt;
+}
+
+/// Returns what this version of the program lacks in order to handle `pending`, or nullopt. It may
+/// lack a step that the receiver's flow has started, the receiver's type, the handler, or a field
+/// that the message sets.
+std::optional<std::string> dispatcher::reason_to_upgrade(StoredMessage::Reader pending) {
+  const auto sender = pending.getSender();
+  const auto receiver = pending.getReceiver();
+  const auto [entity, handler] = find_target(pending);
+  const bool is_from_framework = !is_for_program(pending);
+  bool needs_handler = !is_from_framework;
+
+  // Reading the flow costs a lookup, so do it only if there can be one. That is so if the entity's
+  // type has steps. An earlier version may also have started a flow, which shows in an input of a
+  // step, or in a message of the framework.
+  const bool may_have_flow = entity != nullptr && (!entity->steps.empty() ||
+                                                   is_input_of_step(pending) || is_from_framework);
   if (may_have_flow) {
     const stored_record<message::EntitySummary> summary{
         outbox_.get(section::summary, owner_at(receiver))};
@@ -341,9 +355,6 @@ std::optional<std::string> dispatcher::reason_to_wait(work_id work, StoredMessag
       return fmt::format("a message from {} to {} sets {}; finish the upgrade", describe(sender),
                          describe(receiver), *unknown);
   }
-
-  if (environment_.verdict(work) == crash_verdict::wait)
-    return "a message to " + describe(receiver) + " has crashed a node, and will be retried once";
   return std::nullopt;
 }
 
@@ -393,8 +404,8 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
 
   // Find the oldest message. The search starts behind the last handled one, because RocksDB would
   // otherwise step over the tombstones of all handled messages each time.
-  const auto names =
-      outbox_.names(section::aside, owner, text_of(procedure->getJob().getAfter()), 1);
+  const auto names = outbox_.names(section::aside, owner, text_of(procedure->getJob().getAfter()),
+                                   /*count_max=*/1);
   if (names.empty()) {
     // No message is left, so the entity receives its messages directly again.
     outcomes_.note_reclaiming();
@@ -568,14 +579,18 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
   const stored_record<capnp::AnyPointer> answer_reply{has_reply ? record_bytes{text_of(reply_bytes)}
                                                                 : std::nullopt};
   small_message_builder reply;
-  detail::invocation run{
-      key,
-      records_.now_ms(),
-      *body,
-      reply,
-      {text_of(pending.getSender().getKey()), answered.isReply(), *answer_reply,
-       answered.isRejection() ? answered.getRejection().cStr() : "", pending.getHasInternalError(),
-       pending.getIsAbandoned(), pending.getName().cStr(), pending.getErrorCode().cStr()}};
+  detail::invocation run{key,
+                         records_.now_ms(),
+                         *body,
+                         reply,
+                         {.key = text_of(pending.getSender().getKey()),
+                          .is_done = answered.isReply(),
+                          .reply = *answer_reply,
+                          .rejection = answered.isRejection() ? answered.getRejection().cStr() : "",
+                          .has_internal_error = pending.getHasInternalError(),
+                          .is_abandoned = pending.getIsAbandoned(),
+                          .name = pending.getName().cStr(),
+                          .error_code = pending.getErrorCode().cStr()}};
   const auto result =
       runner_.handle({*to.entity, key, work}, {.pending = pending, .handler = to.handler}, run);
   environment_.count(kind_of(pending), pending, "done");

@@ -109,6 +109,7 @@ class dispatcher {
   bool find_late_reply(const handler_input& input, std::string_view id,
                        message::LateReply::Builder out) const;
   target find_target(message::StoredMessage::Reader pending) const;
+  std::optional<std::string> reason_to_upgrade(message::StoredMessage::Reader pending);
   /// Runs the handler of `pending`, and sends the answer. Propagates the handler's exception.
   void run_message(const target& to, message::StoredMessage::Reader pending, work_id work);
   void on_cancellation(const entity_run& entity, message::StoredMessage::Reader pending,

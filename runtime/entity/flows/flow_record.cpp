@@ -1,10 +1,19 @@
+// A *flow* is a saga: an entity runs its steps in order, and after a failure runs their undos in
+// reverse. The stored flow outlives the version of the program that has started it, so a later
+// version may lack one of its steps. The functions here detect that.
+//
+// - A function of the program is *due* if the flow has chosen it to run next. That is a step, an
+//   undo, or finished(), the entity's callback for the end of the flow.
+// - A step is *given up* if the flow may end without its complete undo, as when an operator has run
+//   `entities fail --abandon`.
+// - The *stored name* of a step is its name in the record. The program may show another name.
 #include "runtime/entity/flows/flow_record.hpp"
 
 namespace understudy::entities {
 
 namespace {
 
-/// Returns true if the flow has undone `step`, or has given that up.
+/// Returns true if the flow is done with `step`: it is undone, or will stay without its undo.
 bool is_settled(message::Flow::Step::Reader step) {
   return step.getStatus() == message::Flow::Step::Status::UNDONE ||
          step.getStatus() == message::Flow::Step::Status::NOT_UNDONE;
@@ -18,7 +27,8 @@ bool is_unfinished(message::Flow::Reader flow) {
 }
 
 message::Flow::Step::Reader current_step_of(message::Flow::Reader flow) {
-  // The steps are undone from the last to the first, so the settled ones are at the end.
+  // The steps are undone from the last to the first, so the settled ones are at the end. If all
+  // are settled, the first step was the last to be dealt with.
   const auto steps = flow.getSteps();
   for (auto i = steps.size(); i-- > 0;)
     if (!is_settled(steps[i]) || i == 0) return steps[i];

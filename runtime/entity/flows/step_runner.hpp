@@ -158,6 +158,9 @@ class step_runner final : public detail::step_control {
   /// Rejects a request. A timer or an answer has nobody to tell, and continues.
   void refuse(const std::string& text) const;
   void on_answer(started_step& step, message::StoredMessage::Reader answer);
+  void revive(started_step& step);
+  /// Makes the failure of the failed step permanent, whatever its remaining answers report.
+  void forbid_revival() { is_interrupted_ = false; }
 
   void claim_work(started_step* step);
   /// `earlier` is the position of the step's last send before this transaction.
@@ -186,7 +189,7 @@ class step_runner final : public detail::step_control {
   std::int64_t since_ms_;
   std::string request_;
   bool is_cancelled_;
-  bool is_interrupted_;
+  bool is_interrupted_;  ///< True while late answers may still revive the failed step.
   trace_context trace_;
   bool has_just_started_ = false;
   bool has_changes_ = false;

@@ -92,6 +92,8 @@ auto start_with(Spawn spawn, Args... args) {
   return [spawn, args...](caf::actor_system& system) { return spawn(system, args...); };
 }
 
+// -- The children of the supervisors
+
 child_spec address_child(const node_ptr& node, const plan_ptr& plan,
                          const service_config& settings) {
   return {.name = leader_address_name(settings.name),
@@ -205,6 +207,8 @@ child_spec dashboard_child(const node_ptr& node, const plan_ptr& plan) {
   settings.root_supervisor = plan->root_children;
   return {.name = "dashboard", .start = start_with(spawn_dashboard, node, settings)};
 }
+
+// -- The supervision tree
 
 /// Returns the supervisor of the actors that use the node's replicas.
 supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
@@ -355,6 +359,8 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   return spec;
 }
 
+// -- The start of a node
+
 /// Returns the node's tracer, which passes spans to the exporter and to the program's `hook`.
 /// Returns null if there is neither.
 ///
@@ -443,6 +449,8 @@ caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
 }
 
 }  // namespace
+
+// -- The public functions
 
 void validate_pages(const app& application) {
   for (const auto& [path, file] : application.pages) {

@@ -47,6 +47,8 @@ std::size_t http_scheme_length(std::string_view url) {
   return 0;
 }
 
+// -- Timing
+
 void read_duration(const toml_reader& from, const char* key, milliseconds& out) {
   out = milliseconds{from.integer_or(key, 1, hour_ms, out.count())};
 }
@@ -81,6 +83,8 @@ void read_timing(const toml_reader& from, timing& out) {
                                              "), is " +
                                              std::to_string(out.election_timeout_min.count()));
 }
+
+// -- Services and singletons
 
 acknowledgement read_acknowledge(const toml_reader& from, acknowledgement fallback) {
   const auto chosen =
@@ -270,6 +274,8 @@ void read_singletons(const toml_reader& file, const config_schema& schema, clust
   }
 }
 
+// -- Nodes
+
 bool uses_virtual_addresses(const cluster_config& config) {
   return std::ranges::any_of(config.services, [](const service_config& each) {
     return each.failover == failover_pattern::active_passive;
@@ -317,6 +323,8 @@ void read_nodes(const toml_reader& file, const config_schema& schema, const loca
     checks.add(from, node);
   }
 }
+
+// -- The keys that need both services and nodes
 
 /// Reads the replication factor of each service.
 void read_replicas(const toml_reader& file, cluster_config& out) {
@@ -424,6 +432,8 @@ void read_service_addresses(const toml_reader& file, cluster_config& out) {
   }
 }
 
+// -- The remaining tables
+
 void read_log(const toml_reader& from, log_config& out) {
   from.allow_only({"retain_bytes", "retain_seconds", "snapshot_bytes", "snapshot_bytes_per_second",
                    "snapshot_transfers_max", "segment_bytes", "loss_journal_bytes"});
@@ -504,6 +514,8 @@ std::vector<std::string> read_http_hosts(const toml_reader& from) {
   }
   return hosts;
 }
+
+// -- The whole file
 
 /// Reads a whole configuration. `other_nodes` is null unless it was received from a cluster.
 cluster_config read_file(const toml_reader& root, const std::string& file,

@@ -376,7 +376,8 @@ class backup_agent final : public node_actor {
   template <class Request, class Fill>
   void submit(const partition_ref& partition, bool read_only, Fill fill,
               outcome_handler on_outcome) {
-    auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
+    constexpr unsigned first_segment_words = 64;
+    auto body = std::make_shared<capnp::MallocMessageBuilder>(first_segment_words);
     auto request = body->initRoot<Request>();
     request.setPartition(partition.index);
     fill(request);
@@ -594,7 +595,7 @@ class backup_agent final : public node_actor {
         default: return out.setInspect();
       }
     };
-    submit<ImportRecords>(partition, request.getStep() == step::INSPECT, fill,
+    submit<ImportRecords>(partition, /*read_only=*/request.getStep() == step::INSPECT, fill,
                           [on_result](call_outcome outcome) {
                             if (outcome.kind != outcome_kind::done)
                               return on_result(failure_of(outcome));

@@ -247,8 +247,12 @@ class controller final : public node_actor {
       opened_frame opened{pending.request};
       pending.outcome =
           apply_command(changed, opened.body<message::ControllerRequest>().getCommand(),
-                        {node().cluster, absent_nodes(state.view), node().cluster_time_ms(),
-                         pending.from.node, room_, node().access.uses_tls()});
+                        {.cluster = node().cluster,
+                         .absent = absent_nodes(state.view),
+                         .time_ms = node().cluster_time_ms(),
+                         .sender = pending.from.node,
+                         .room = room_,
+                         .uses_tls = node().access.uses_tls()});
     } catch (const kj::Exception&) {
       pending.outcome = failure{errc::invalid_input, "the cluster command is malformed"};
     }
@@ -280,7 +284,7 @@ class controller final : public node_actor {
   template <class Request, class Fill>
   void submit(Fill fill, std::function<void(const outcome&)> on_outcome) {
     on_outcome_ = std::move(on_outcome);
-    client_->submit(1, [&](std::size_t, message::Request::Builder request) {
+    client_->submit(/*count=*/1, [&](std::size_t, message::Request::Builder request) {
       request.setType(capnp::typeId<Request>());
       fill(request.getBody().initAs<Request>());
     });
@@ -437,7 +441,7 @@ class controller final : public node_actor {
   // -- Notices about the view
 
   /// Reports the services that still lack the replicas of the nodes that a recovery has removed. No
-  /// node of the view is unreachable then, so the verdict would have nothing to complain of.
+  /// node of the view is unreachable then, so `status` would otherwise call the cluster healthy.
   static void add_missing_replicas(const cluster_view& view, std::vector<finding>& notices) {
     const auto is_member = [&view](node_id node) { return view.find(node) != nullptr; };
     for (const auto& [name, group] : view.placements) {
@@ -515,13 +519,15 @@ caf::actor spawn_controller(caf::actor_system& system, const node_ptr& node, liv
 }
 
 frame make_view_update(const node_context& from, std::string_view view, cluster_id id) {
+  constexpr std::size_t envelope_words = 16;
+  const auto words_hint = view.size() / sizeof(capnp::word) + envelope_words;
   return make_frame<message::ViewUpdate>(
-      {0, {from.id, view_agent_key()}, view_agent_key(), {}},
+      {.from = {from.id, view_agent_key()}, .to = view_agent_key(), .epoch = {}},
       [&](message::ViewUpdate::Builder update) {
         update.setView(as_capnp_data(view));
         update.setClusterId((id.is_none() ? from.identity->id() : id).value);
       },
-      view.size() / 8 + 16);
+      words_hint);
 }
 
 void write_report(const move_report& report, message::MoveReport::Builder to) {

@@ -246,6 +246,16 @@ result<bool> admit_credentials(cluster_view& view, peer& node,
 
 }  // namespace
 
+/// A join is of one of three kinds:
+///
+/// | kind        | recognized by                         | `joined_at` | the predecessor's keys |
+/// |-------------|---------------------------------------|-------------|------------------------|
+/// | new node    | the view lacks the name               | this view   | there are none         |
+/// | repeat      | the same name, attempt id and key     | unchanged   | the pinned key stays   |
+/// | replacement | the same name, and anything else      | this view   | are revoked            |
+///
+/// A node repeats its join if the reply was lost. A replacement needs the operator's permission,
+/// and the predecessor must be absent.
 result<command_reply> join_node(cluster_metadata& state,
                                 message::ClusterCommand::Join::Reader command,
                                 const command_context& context) {

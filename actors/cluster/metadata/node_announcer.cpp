@@ -128,9 +128,12 @@ class node_announcer final : public node_actor {
     on_reply(text);
   }
 
+  /// Logs `text`, which continues a sentence that begins with the node's name.
   void report(const std::string& text) const {
     node().ports.log->write(severity::event, node().name + " " + text);
   }
+
+  // -- The node's files and its entry in the view
 
   /// Logs how the settings and the users in the node's files differ from those of the cluster,
   /// which are the ones in effect. An operator might otherwise expect an edit to work.
@@ -188,6 +191,8 @@ class node_announcer final : public node_actor {
             report("has updated its entry in the cluster view");
         });
   }
+
+  // -- An offline repair
 
   /// Takes the next step in passing an offline repair to the cluster.
   void submit_repair(const cluster_view& view) {
@@ -272,6 +277,8 @@ class node_announcer final : public node_actor {
         lane::bulk, [disk = node().ports.disk] { return disk->remove(repair_file); },
         [](const status&) {});
   }
+
+  // -- The file of `--apply-settings`
 
   /// Takes the next step for the file of `--apply-settings`. next_file_step() chooses between
   /// sending the file to the controller, restarting the node, and doing nothing.
@@ -425,6 +432,8 @@ class node_announcer final : public node_actor {
     node().notices->replace("file", {std::move(cause)});
   }
 
+  // -- New groups
+
   /// Asks the controller to place the services and singletons that this node is the first to run.
   void add_groups(const cluster_view& view) {
     if (node().access.settings && node().access.settings->current()->needs_new_start) return;
@@ -463,6 +472,8 @@ class node_announcer final : public node_actor {
       node().notices->replace(name(), {problem});
     });
   }
+
+  // -- The certificate
 
   /// Renews the certificate that the cluster has issued to this node, if that is due.
   void check_certificate(const cluster_view& view) {
@@ -541,17 +552,17 @@ class node_announcer final : public node_actor {
 
   std::shared_ptr<const cluster_config> cluster_;
   node_config local_;
-  bool has_compared_files_ = false;
+  bool has_compared_files_ = false;  ///< True once report_file_differences() has run.
   std::string users_repair_action_;  ///< See audit_repair().
   std::string settings_repair_action_;
-  bool has_finished_repair_ = false;
+  bool has_finished_repair_ = false;   ///< True once the repair is adopted or dropped.
   std::uint64_t file_hash_ = 0;        ///< The hash of the file to apply.
   std::string file_action_;            ///< The change that the audit trail still lacks.
   std::string file_refusal_;           ///< The last reason in the log.
   std::uint64_t file_refused_in_ = 0;  ///< The version of the view at that time.
-  std::optional<time_point> restart_wanted_since_;
-  bool is_restarting_ = false;
-  bool is_sending_ = false;
+  std::optional<time_point> restart_wanted_since_;  ///< See has_turn_to_restart().
+  bool is_restarting_ = false;                      ///< Set by start_again(), and never cleared.
+  bool is_sending_ = false;                     ///< Set by send(), and cleared by finish_send().
   std::map<std::string, time_point> answered_;  ///< The end of the pause for each topic.
   cluster_view wanted_;                         ///< The initial placements of the node's groups.
   std::uint64_t groups_checked_in_ = 0;         ///< A view version that has all of these groups.

@@ -141,6 +141,7 @@ class view_agent final : public node_actor {
       for (const auto member : members->involved_nodes()) (void)node().send(member, f);
   }
 
+  /// Tells the controller how much memory and disk space this node has left for replicas.
   void report_room(const understudy::sender& to) {
     auto room = measure_room(node());
     room.may_have_clients = now() < has_clients_until_;
@@ -290,7 +291,8 @@ class view_agent final : public node_actor {
 
   void send_reports() {
     send_to_metadata_group(make_frame<message::MoveReports>(
-        {0, {node().id, key()}, key(), {}}, [this](message::MoveReports::Builder batch) {
+        {.from = {node().id, key()}, .to = key(), .epoch = {}},
+        [this](message::MoveReports::Builder batch) {
           auto list = batch.initReports(static_cast<unsigned>(reports_.size()));
           for (unsigned i = 0; i < list.size(); ++i) write_report(reports_[i], list[i]);
         }));

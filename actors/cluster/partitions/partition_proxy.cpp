@@ -145,7 +145,7 @@ class partition_proxy final : public node_actor {
       status.setLeader(node().name_of(notice.leader));
       status.setEpoch(notice.epoch.value);
     };
-    (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, 64);
+    (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, /*words_hint=*/64);
   }
 
   // -- Helpers

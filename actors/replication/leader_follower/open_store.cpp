@@ -11,7 +11,7 @@
 // | damaged files | rebuild() | sets them aside, and is `recovering` |
 // | a log that has *diverged* | set_last_copy_aside() | the same, but keeps its vote |
 //
-// The *recovery state* is the file that stores this verdict (recovery_state.hpp). A replica that is
+// The *recovery state* is the file that stores the result (recovery_state.hpp). A replica that is
 // recovering or rolled back may lack entries that it has acknowledged. A log has diverged if the
 // leader lacks entries that this replica has committed. The *loss journal* records the writes that
 // were discarded from the log.
@@ -40,6 +40,8 @@ std::string sibling_path(const std::string& log_directory, const char* name) {
   const auto parent = parent_of(log_directory);
   return parent.empty() ? name : parent + "/" + name;
 }
+
+// -- Loading the files
 
 /// Builds a store from the files of a replica: the log, the loss journal and the newest snapshot.
 class store_loader {
@@ -108,7 +110,7 @@ class store_loader {
     coverage_mark(coverage_point::snapshot_without_log);
     store.commit = store.applied;
     // A log that has lost its end may have lost the snapshot's epoch too.
-    if (log.vote().epoch < info.id.epoch) log.store_vote({info.id.epoch, {}}, nullptr);
+    if (log.vote().epoch < info.id.epoch) log.store_vote({info.id.epoch, node_id{}}, nullptr);
     log.reset_after(info.id.index, info.id.epoch);
     store.resolve_losses_from_snapshot();
     return true;
@@ -136,18 +138,22 @@ class store_loader {
     if (snapshot) {
       if (restore_snapshot(std::move(*snapshot))) return done{};
     } else {
-      auto created =
-          engine_.create({ports_.disk, record_directory(directory_)}, ports_.random->next() | 1);
+      const auto nonzero_random = ports_.random->next() | 1;
+      auto created = engine_.create({ports_.disk, record_directory(directory_)}, nonzero_random);
       if (!created) return created.error();
       store.state = std::move(*created);
       store.applied = log.first_index().previous();
     }
 
-    // Apply the entries that are known to be committed. The others wait for a leader's verdict.
+    // Apply the entries that are known to be committed. The others wait until a leader commits or
+    // truncates them.
     const auto last = log.last_index();
     auto restored = log.replay(store.applied.next(), last, [&](const log_entry& entry) {
       store.track_metadata(entry);
-      if (entry.index > store.commit) return store.unapplied.push_back(entry);
+      if (entry.index > store.commit) {
+        store.unapplied.push_back(entry);
+        return;
+      }
       (void)store.state->prepare_apply(last);  // All replayed entries are already synced.
       store.apply(entry);
     });
@@ -166,6 +172,8 @@ class store_loader {
   const state_engine& engine_;
   std::unique_ptr<replica_store> store_ = std::make_unique<replica_store>();
 };
+
+// -- Deciding how far to trust the files
 
 /// Returns what happened to entries that the previous incarnation may have acknowledged without
 /// syncing: none exist, the entries are still in the page cache (same boot), or a reboot lost them.
@@ -208,12 +216,7 @@ class startup_recovery {
   }
 
   result<std::unique_ptr<replica_store>> run() {
-    // Finish what a crash has interrupted. Opening the log would flush the redo log too, but the
-    // code below may scan the log or set it aside without opening it.
-    if (auto flushed = flush_redo_log(*ports_.disk, limits_.log.redo.get(), directory_); !flushed)
-      return flushed.error();
-    if (auto finished = finish_quarantine(*ports_.disk, parent_of(directory_)); !finished)
-      return finished.error();
+    if (auto finished = finish_interrupted_work(); !finished) return finished.error();
 
     // Read the recovery state. A missing file is normal for a new replica.
     auto recovery = load_recovery_state(*ports_.disk, recovery_path_);
@@ -229,24 +232,10 @@ class startup_recovery {
       return rebuild(opened.error().text, quarantine_state::unexamined);
     if (!opened) return opened;
 
-    // Look for signs that the files are older than what the replica has acknowledged.
-    auto copied = is_log_copied(*ports_.disk, directory_);
-    if (!copied) return copied.error();
-    auto lost_end = describe_lost_end(*ports_.disk, directory_);
-    if (!lost_end) return lost_end.error();
-    lost_end_ = std::move(*lost_end);
-    // A replica that may vote has written to its log, so an empty log has been lost. The loader
-    // does not notice that if a snapshot from the leader is present, which loads without a log.
-    if (recovery && recovery->can_vote() && (*opened)->log->disk_bytes() == 0)
-      lost_end_ = directory_ + ": the change log is missing";
-    // A replica in the `fresh` state accepts no entries. A `fresh` state file next to a non-empty
-    // log must therefore be older than the log.
-    const bool recovery_is_stale =
-        recovery && (recovery->is_copy || (recovery->kind == recovery_kind::fresh &&
-                                           !(*opened)->log->last_index().is_none()));
-    maybe_rolled_back_ = (*copied || lost_end_ || recovery_is_stale);
+    if (auto checked = detect_rollback(**opened, recovery ? &*recovery : nullptr); !checked)
+      return checked.error();
 
-    // Derive the new recovery state from the stored state and from these signs.
+    // Derive the new recovery state from the stored state and from the signs of a rollback.
     const bool empty = is_empty(**opened);
     if (!recovery) return initialize(std::move(*opened), empty);
     if (recovery->can_vote() && empty) return rebuild(directory_ + ": the change log is missing");
@@ -254,6 +243,46 @@ class startup_recovery {
   }
 
  private:
+  /// Finishes the writes and the renames that a crash has interrupted.
+  status finish_interrupted_work() {
+    // Opening the log would flush the redo log too, but run() may scan the log or set it aside
+    // without opening it.
+    if (auto flushed = flush_redo_log(*ports_.disk, limits_.log.redo.get(), directory_); !flushed)
+      return flushed.error();
+    if (auto finished = finish_quarantine(*ports_.disk, parent_of(directory_)); !finished)
+      return finished.error();
+    return done{};
+  }
+
+  /// Looks for signs that the files are older than what the replica has acknowledged, and sets
+  /// `maybe_rolled_back_` and `lost_end_`. `stored` is null if the recovery state file is missing.
+  status detect_rollback(const replica_store& store, const raft::recovery_state* stored) {
+    // First sign: the log's files are a copy.
+    auto copied = is_log_copied(*ports_.disk, directory_);
+    if (!copied) return copied.error();
+
+    // Second sign: the log has lost its end.
+    auto lost_end = describe_lost_end(*ports_.disk, directory_);
+    if (!lost_end) return lost_end.error();
+    lost_end_ = std::move(*lost_end);
+    // A replica that may vote has written to its log, so an empty log has been lost. The loader
+    // does not notice that if a snapshot from the leader is present, which loads without a log.
+    if (stored != nullptr && stored->can_vote() && store.log->disk_bytes() == 0)
+      lost_end_ = directory_ + ": the change log is missing";
+
+    // Third sign: the recovery state file is out of date.
+    const bool is_state_stale = stored != nullptr && is_stale(*stored, store);
+    maybe_rolled_back_ = *copied || lost_end_.has_value() || is_state_stale;
+    return done{};
+  }
+
+  /// Returns true if the recovery state `stored` may be older than the log.
+  static bool is_stale(const raft::recovery_state& stored, const replica_store& store) {
+    if (stored.is_copy) return true;
+    // A `fresh` replica accepts no entries, so any entry was written after this state.
+    return stored.kind == recovery_kind::fresh && !store.log->last_index().is_none();
+  }
+
   static bool is_empty(const replica_store& store) {
     return store.log->disk_bytes() == 0 && store.applied.is_none();
   }
@@ -297,30 +326,42 @@ class startup_recovery {
     recovery.boot_id = boot_id_;
 
     // In both cases, the replica may lack acknowledged entries, and must catch up before it counts.
-    if (maybe_rolled_back_) {
-      // A copy of a replica that has never had data starts as `fresh`, for the reason given at
-      // replace_recovery_state().
-      const bool is_new =
-          store->log->last_index().is_none() &&
-          (recovery.kind == recovery_kind::fresh || is_copy_without_data(*store, recovery));
-      mark_rolled_back(recovery);
-      if (is_new) recovery.kind = recovery_kind::fresh;
-      if (lost_end_ && !is_new && is_only_voter(*store, recovery)) refuse_to_vote(recovery);
-    } else if (lost_unsynced && recovery.kind != recovery_kind::fresh) {
-      coverage_mark(coverage_point::power_lost);
-      recovery.votes_intact = recovery.can_vote() && !recovery.rolled_back;
-      recovery.kind = recovery_kind::recovering;
-      recovery.disk_id = new_disk_id();
-      ports_.log->write(severity::event,
-                        directory_ +
-                            ": the machine went down before everything was synced (durability = "
-                            "\"interval\"): this replica rejoins the quorum after catching up");
-    }
+    if (maybe_rolled_back_)
+      recover_from_rollback(*store, recovery);
+    else if (lost_unsynced && recovery.kind != recovery_kind::fresh)
+      recover_from_power_loss(recovery);
 
     // The state must be on disk before the replica acts on it.
     if (auto stored = store_recovery_state(*ports_.disk, recovery_path_, recovery); !stored)
       return stored.error();
     return with_recovery_state(std::move(store), std::move(recovery));
+  }
+
+  /// Updates `recovery` for files that may be an older copy.
+  void recover_from_rollback(const replica_store& store, raft::recovery_state& recovery) {
+    const bool never_had_data =
+        store.log->last_index().is_none() &&
+        (recovery.kind == recovery_kind::fresh || is_copy_without_data(store, recovery));
+    mark_rolled_back(recovery);
+
+    // A replica that has never had data starts as `fresh`, for the reason given at
+    // replace_recovery_state().
+    if (never_had_data)
+      recovery.kind = recovery_kind::fresh;
+    else if (lost_end_ && is_only_voter(store, recovery))
+      refuse_to_vote(recovery);
+  }
+
+  /// Updates `recovery` after a reboot has lost unsynced entries. A power loss takes no votes.
+  void recover_from_power_loss(raft::recovery_state& recovery) {
+    coverage_mark(coverage_point::power_lost);
+    recovery.votes_intact = recovery.remembers_all_votes();
+    recovery.kind = recovery_kind::recovering;
+    recovery.disk_id = new_disk_id();
+    ports_.log->write(severity::event,
+                      directory_ +
+                          ": the machine went down before everything was synced (durability = "
+                          "\"interval\"): this replica rejoins the quorum after catching up");
   }
 
   /// Returns true if the files are a copy of a replica that has never received anything, such as
@@ -465,6 +506,8 @@ class startup_recovery {
 };
 
 }  // namespace
+
+// -- Public functions
 
 std::string recovery_state_file(const std::string& log_directory) {
   return manifest_path(parent_of(log_directory));

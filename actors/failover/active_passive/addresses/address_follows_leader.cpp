@@ -67,6 +67,8 @@ class leader_watcher final : public node_actor {
   /// The first hold-down time of a node that has failed to add the addresses, in election timeouts.
   static constexpr int first_hold_timeouts = 10;
 
+  // -- Handlers
+
   void on_leader_changed(const partition_leader& current) {
     leader_ = current;
     update();
@@ -95,6 +97,8 @@ class leader_watcher final : public node_actor {
     after(interval_, [this] { tick(); });
   }
 
+  // -- Choosing the holder
+
   void update() {
     // Publish this node's fitness first, because the choice of the holder depends on it.
     judge_.set_obstacle(find_obstacle(), now());
@@ -105,7 +109,8 @@ class leader_watcher final : public node_actor {
     const auto chosen = choose_holder(holders);
     const auto previous = std::exchange(selection_, select(chosen));
     if (previous != selection_) notify_supervisor();
-    report(holders, chosen);
+    publish_standby(holders, chosen);
+    publish_findings(holders);
   }
 
   /// Returns what keeps this node from holding the addresses, or an empty string.
@@ -123,10 +128,16 @@ class leader_watcher final : public node_actor {
     return placement == cluster->placements.end() || placement->second.has_total_order();
   }
 
+  /// Returns where the service's first partition is placed, or null. The addresses follow the
+  /// leader of that partition.
+  const assignment* find_assignment(const cluster_view& cluster) const {
+    return cluster.find_assignment(service_, /*partition=*/0);
+  }
+
   /// Returns the replicas that the configuration allows to hold the addresses.
   std::vector<node_id> possible_holders() const {
     const auto cluster = node().view();
-    const auto* row = cluster->find_assignment(service_, 0);
+    const auto* row = find_assignment(*cluster);
     auto nodes = row == nullptr ? std::vector<node_id>{} : row->replicas;
     std::erase_if(nodes, [&](node_id each) {
       const auto* known = cluster->find(each);
@@ -157,7 +168,8 @@ class leader_watcher final : public node_actor {
 
   /// Returns whether this node is the node `chosen`, with the explanation for the operator.
   selection select(node_id chosen) const {
-    if (chosen.is_none()) return {false, "no leader of " + service_ + " is known"};
+    if (chosen.is_none())
+      return {.selected = false, .reason = "no leader of " + service_ + " is known"};
     const bool is_own = chosen == node().id;
     const auto subject = is_own ? "this node" : node().name_of(chosen);
     if (chosen != leader_.leader)
@@ -168,13 +180,71 @@ class leader_watcher final : public node_actor {
     return {is_own, is_own ? "" : subject + " serves " + service_};
   }
 
+  void notify_supervisor() {
+    if (auto group_supervisor = node().registry->find(replica_key(group_)))
+      post(group_supervisor, selection_changed{selection_});
+  }
+
+  // -- Telling the operator
+
+  /// Replaces this node's findings. Each node reports its own problem, and the active node also
+  /// reports that it has no standby.
+  void publish_findings(const std::vector<node_id>& holders) const {
+    std::vector<finding> notices;
+    if (is_among(holders))
+      if (auto found = find_own_problem()) notices.push_back(std::move(*found));
+
+    auto standbys = holders;
+    std::erase(standbys, node().id);
+    if (is_active() && !standbys.empty())
+      if (auto found = find_missing_standby(standbys)) notices.push_back(std::move(*found));
+    node().notices->replace(group_, std::move(notices));
+  }
+
+  /// Publishes the metric that says whether this node could take over from the node `chosen`.
+  void publish_standby(const std::vector<node_id>& holders, node_id chosen) const {
+    constexpr auto metric = "understudy_vip_standby_ready";
+    const metrics::labels labels{{"group", group_}};
+
+    // A service with only one possible holder has no standby by design, and must cause no alert.
+    if (holders.size() < 2) {
+      node().metrics->remove_gauge(metric, labels);
+      return;
+    }
+
+    const bool is_standby = is_among(holders) && !is_active();
+    const bool is_ready =
+        is_standby && is_usable(report_of(node().id).fitness) && !find_missing_majority(chosen);
+    node()
+        .metrics->make_gauge(metric, "1 when this node is not active and could take over", labels)
+        .set(is_ready ? 1 : 0);
+  }
+
+  /// Returns true if this node is one of `nodes`.
+  bool is_among(const std::vector<node_id>& nodes) const {
+    return std::ranges::count(nodes, node().id) > 0;
+  }
+
+  bool is_active() const { return role_.new_role == role::active; }
+
+  /// Returns true for a node that is fit or recovering, which is no concern of the operator.
+  static bool is_usable(address_fitness fitness) { return fitness < address_fitness::doubtful; }
+
+  /// Returns why this node could not take the address, or nullopt if it could.
+  std::optional<finding> find_own_problem() const {
+    const auto [fitness, reason] = report_of(node().id);
+    if (is_usable(fitness)) return std::nullopt;
+    if (fitness == address_fitness::unfit)
+      return findings::address_unfit({node().name}, service_, reason);
+    return findings::address_failed_before({node().name}, service_, reason);
+  }
+
   /// Returns why the node `id` could not take the address, or nullopt if it could.
   std::optional<std::string> problem_of(node_id id) const {
     const auto& name = node().name_of(id);
     if (!node().observed->links.is_running(id)) return name + " is unreachable";
     const auto [fitness, reason] = report_of(id);
-    // A node that is fit or recovering has no problem.
-    if (fitness < address_fitness::doubtful) return std::nullopt;
+    if (is_usable(fitness)) return std::nullopt;
     return fitness == address_fitness::unfit
                ? fmt::format("{} cannot hold it: {}", name, reason)
                : fmt::format("{} failed to add it last time: {}", name, reason);
@@ -184,15 +254,18 @@ class leader_watcher final : public node_actor {
   /// That is only a warning for a service with two replicas, which can never do better.
   std::optional<finding> find_missing_majority(node_id holder) const {
     const auto cluster = node().view();
-    const auto* row = cluster->find_assignment(service_, 0);
-    if (row == nullptr || !(uses_lease_ || has_single_leader())) return std::nullopt;
-    const auto count = row->replicas.size();
-    const std::size_t left = std::ranges::count_if(row->replicas, [&](node_id each) {
+    const auto* row = find_assignment(*cluster);
+    const bool needs_majority = uses_lease_ || has_single_leader();
+    if (row == nullptr || !needs_majority) return std::nullopt;
+
+    const auto replicas = row->replicas.size();
+    const std::size_t survivors = std::ranges::count_if(row->replicas, [&](node_id each) {
       return each != holder && node().observed->links.is_running(each);
     });
-    if (2 * left > count) return std::nullopt;
-    if (count < 3) return findings::two_replicas({node().name}, service_, left, count);
-    return findings::no_standby_majority({node().name}, service_, left, count);
+    const bool is_majority = 2 * survivors > replicas;
+    if (is_majority) return std::nullopt;
+    if (replicas < 3) return findings::two_replicas({node().name}, service_, survivors, replicas);
+    return findings::no_standby_majority({node().name}, service_, survivors, replicas);
   }
 
   /// Returns why none of the `standbys` could take over from this node, or nullopt if one could.
@@ -204,43 +277,6 @@ class leader_watcher final : public node_actor {
     if (problems.size() < standbys.size()) return find_missing_majority(node().id);
     return findings::no_standby({node().name}, service_,
                                 fmt::format("{}", fmt::join(problems, "; ")));
-  }
-
-  /// Each node reports its own problem, and the holder reports that it has no standby.
-  void report(std::vector<node_id> holders, node_id chosen) const {
-    const bool may_hold = std::erase(holders, node().id) > 0;  // Leaves only the other nodes.
-    const auto [fitness, reason] = report_of(node().id);
-    const bool is_fit = fitness < address_fitness::doubtful;
-    const bool is_active = role_.new_role == role::active;
-    const bool is_standby = may_hold && is_fit && !is_active;
-    publish_standby(is_standby && !find_missing_majority(chosen), holders.size() + may_hold);
-
-    std::vector<finding> notices;
-    if (may_hold && !is_fit)
-      notices.push_back(fitness == address_fitness::unfit
-                            ? findings::address_unfit({node().name}, service_, reason)
-                            : findings::address_failed_before({node().name}, service_, reason));
-    if (is_active && !holders.empty())
-      if (auto found = find_missing_standby(holders)) notices.push_back(std::move(*found));
-    node().notices->replace(group_, std::move(notices));
-  }
-
-  /// A service with only one possible holder has no standby by design, and must cause no alert.
-  void publish_standby(bool is_ready, std::size_t holder_count) const {
-    constexpr auto metric = "understudy_vip_standby_ready";
-    const metrics::labels labels{{"group", group_}};
-    if (holder_count < 2) {
-      node().metrics->remove_gauge(metric, labels);
-      return;
-    }
-    node()
-        .metrics->make_gauge(metric, "1 when this node is not active and could take over", labels)
-        .set(is_ready ? 1 : 0);
-  }
-
-  void notify_supervisor() {
-    if (auto group_supervisor = node().registry->find(replica_key(group_)))
-      post(group_supervisor, selection_changed{selection_});
   }
 
   std::string service_;

@@ -21,6 +21,8 @@ namespace understudy::raft {
 
 namespace {
 
+// -- Finding the range that a request shares with its record
+
 constexpr std::size_t word_bytes = 8;
 /// A shorter shared range saves too little to be worth its offsets.
 constexpr std::size_t shared_bytes_min = 64;
@@ -55,19 +57,25 @@ shared_range find_shared_range(std::string_view request, std::string_view record
   if (request.size() % word_bytes != 0 || record.size() % word_bytes != 0) return {};
   if (std::min(request.size(), record.size()) < shared_bytes_min) return {};
   if (const auto size = common_suffix_size(request, record); size >= shared_bytes_min)
-    return {request.size() - size, record.size() - size, size};
+    return {.request_offset = request.size() - size,
+            .record_offset = record.size() - size,
+            .size = size};
 
   // A value that dominates the record covers its middle. Search the request for that word, and
   // extend each hit in both directions.
-  const auto middle = record.size() / 2 / word_bytes * word_bytes;
+  const auto record_words = record.size() / word_bytes;
+  const auto middle = record_words / 2 * word_bytes;
   for (std::size_t offset = 0; offset + word_bytes <= request.size(); offset += word_bytes) {
     if (word_at(request, offset) != word_at(record, middle)) continue;
     const auto before = common_suffix_size(request.substr(0, offset), record.substr(0, middle));
     const auto size = before + common_prefix_size(request.substr(offset), record.substr(middle));
-    if (size >= shared_bytes_min) return {offset - before, middle - before, size};
+    if (size >= shared_bytes_min)
+      return {.request_offset = offset - before, .record_offset = middle - before, .size = size};
   }
   return {};
 }
+
+// -- Encoding
 
 namespace {
 
@@ -102,8 +110,32 @@ std::size_t encoded_words(const entry_content& content) {
   for (const auto& each : content.outcomes) words += outcome_words + words_for(each.reply.size());
   words += content.async_requests.size() * async_request_words;
   words += words_for(content.async_bodies.size());
-  for (const auto& each : content.members) words += member_words + words_for(each.name.size() + 1);
+  for (const auto& each : content.members) {
+    const auto name_bytes = each.name.size() + 1;  // A text ends with a null byte.
+    words += member_words + words_for(name_bytes);
+  }
   return words + content.sessions.size() * session_words + content.marks.size() * mark_words;
+}
+
+/// Stores `body` without the range `shared`, which body_of() later copies back from the value of
+/// the change at `change_index`:
+///
+///   body:    | head | shared range | tail |
+///   stored:  | head | tail |
+void encode_async_body(message::AsyncRequest::Builder to, std::string_view body,
+                       const shared_range& shared, std::size_t change_index) {
+  const auto head = body.substr(0, shared.request_offset);
+  const auto tail = body.substr(shared.request_offset + shared.size);
+  auto stored = to.initBody(static_cast<unsigned>(head.size() + tail.size()));
+  auto* out = reinterpret_cast<char*>(stored.begin());
+  head.copy(out, head.size());
+  tail.copy(out + head.size(), tail.size());
+
+  if (shared.size == 0) return;
+  to.setSharedBodyOffset(static_cast<std::uint32_t>(shared.request_offset));
+  to.setSharedSize(static_cast<std::uint32_t>(shared.size));
+  to.setSharedChangeIndex(static_cast<std::uint32_t>(change_index));
+  to.setSharedValueOffset(static_cast<std::uint32_t>(shared.record_offset));
 }
 
 void encode_async_requests(capnp::List<message::AsyncRequest>::Builder list,
@@ -117,22 +149,30 @@ void encode_async_requests(capnp::List<message::AsyncRequest>::Builder list,
     to.setType(from.type);
 
     // Find the part of the body that the request's first change repeats.
-    const bool changed = from.changes_begin < content.changes.size();
-    const auto full_body = content.body_of(from);
-    const auto shared =
-        changed ? find_shared_range(full_body, content.changes[from.changes_begin].value)
-                : shared_range{};
+    const auto body = content.body_of(from);
+    shared_range shared;
+    if (from.changes_begin < content.changes.size())
+      shared = find_shared_range(body, content.changes[from.changes_begin].value);
+    encode_async_body(to, body, shared, from.changes_begin);
+  }
+}
 
-    // Store the body without that part, and the offsets with which body_of() puts it back.
-    auto body = to.initBody(static_cast<unsigned>(full_body.size() - shared.size));
-    full_body.copy(reinterpret_cast<char*>(body.begin()), shared.request_offset);
-    full_body.substr(shared.request_offset + shared.size)
-        .copy(reinterpret_cast<char*>(body.begin()) + shared.request_offset, full_body.size());
-    if (shared.size == 0) continue;
-    to.setSharedBodyOffset(static_cast<std::uint32_t>(shared.request_offset));
-    to.setSharedSize(static_cast<std::uint32_t>(shared.size));
-    to.setSharedChangeIndex(static_cast<std::uint32_t>(from.changes_begin));
-    to.setSharedValueOffset(static_cast<std::uint32_t>(shared.record_offset));
+void encode_request_outcomes(message::LogEntry::Builder root,
+                             const std::deque<request_outcome>& outcomes) {
+  auto list = root.initOutcomes(static_cast<unsigned>(outcomes.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    list[i].setSession(outcomes[i].session.value);
+    list[i].setSequence(outcomes[i].sequence.value);
+    list[i].setReply(data_of(outcomes[i].reply));
+  }
+}
+
+void encode_session_updates(message::LogEntry::Builder root,
+                            const std::vector<session_update>& updates) {
+  auto list = root.initSessions(static_cast<unsigned>(updates.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    list[i].setSession(updates[i].session.value);
+    list[i].setFirstOpen(updates[i].first_open.value);
   }
 }
 
@@ -157,9 +197,12 @@ void encode_durable_marks(capnp::List<message::DurableMark>::Builder list,
 }
 
 void set_value(message::Change::Builder to, std::string_view value) {
-  if (!is_zero_copy(value)) return to.setValue(data_of(value));
-  const auto orphanage = capnp::Orphanage::getForMessageContaining(to);
-  to.adoptValue(orphanage.referenceExternalData(data_of(value)));
+  if (is_zero_copy(value)) {
+    const auto orphanage = capnp::Orphanage::getForMessageContaining(to);
+    to.adoptValue(orphanage.referenceExternalData(data_of(value)));
+  } else {
+    to.setValue(data_of(value));
+  }
 }
 
 void encode_changes(capnp::List<message::Change>::Builder list, const std::deque<change>& changes) {
@@ -176,10 +219,18 @@ void encode_changes(capnp::List<message::Change>::Builder list, const std::deque
 }
 
 /// A message builder that writes an entry directly into the buffer that is sent and stored.
+///
+/// A serialized Cap'n Proto message is a table of its segments, followed by the segments. The table
+/// of a single segment takes one word. The builder leaves that word free in front of the segment,
+/// so that finish() usually has nothing to copy:
+///
+///   buffer_:  | segment table | first segment | unused |
 class entry_builder final : public capnp::MessageBuilder {
  public:
+  /// `words` is the expected size of the message.
   explicit entry_builder(std::size_t words) : words_hint_(words) {}
 
+  /// Returns the serialized message. The builder must not be used afterwards.
   entry_bytes finish() {
     const auto segments = getSegmentsForOutput();
     const auto words = capnp::computeSerializedSizeInWords(segments);
@@ -188,36 +239,46 @@ class entry_builder final : public capnp::MessageBuilder {
       auto flat = allocate_words(words);
       kj::ArrayOutputStream out{kj::ArrayPtr<capnp::word>(flat.get(), words).asBytes()};
       capnp::writeMessage(out, segments);
-      first_segment_ = std::move(flat);
+      buffer_ = std::move(flat);
     } else {
-      // The usual case needs no copy: the segment table goes into the reserved word. It holds the
-      // number of further segments, and the size of the first.
-      const std::uint32_t table[2] = {0, static_cast<std::uint32_t>(segments[0].size())};
-      std::memcpy(first_segment_.get(), table, sizeof table);
+      const segment_table table{.further_segments = 0,
+                                .segment_words = static_cast<std::uint32_t>(segments[0].size())};
+      std::memcpy(static_cast<void*>(buffer_.get()), &table, sizeof table);
     }
-    const auto* begin = reinterpret_cast<const char*>(first_segment_.get());
-    return {{begin, words * sizeof(capnp::word)}, std::move(first_segment_)};
+    const auto* begin = reinterpret_cast<const char*>(buffer_.get());
+    return {{begin, words * sizeof(capnp::word)}, std::move(buffer_)};
   }
 
  private:
+  /// The table in front of a message that has one segment.
+  struct segment_table {
+    std::uint32_t further_segments;
+    std::uint32_t segment_words;
+  };
+  static constexpr std::size_t table_words = sizeof(segment_table) / sizeof(capnp::word);
+
   static std::shared_ptr<capnp::word[]> allocate_words(std::size_t count) {
     return std::make_unique_for_overwrite<capnp::word[]>(count);
   }
+
+  /// Called by Cap'n Proto when it needs space. A segment must be filled with zeros.
   kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override {
-    const auto count =
-        std::max<std::size_t>(first_segment_ ? 2 * words_hint_ : words_hint_, words_min);
-    auto words = allocate_words(count + 1);  // Reserve one word for the segment table.
-    std::memset(words.get(), 0, (count + 1) * sizeof(capnp::word));
-    auto* begin = words.get() + 1;
-    if (first_segment_)
-      extra_segments_.push_back(std::move(words));
+    // A second call shows that the hint was too small, so allocate more.
+    const bool is_first = buffer_ == nullptr;
+    const auto count = std::max<std::size_t>(is_first ? words_hint_ : 2 * words_hint_, words_min);
+    auto words = allocate_words(table_words + count);
+    std::memset(words.get(), 0, (table_words + count) * sizeof(capnp::word));
+
+    auto* segment = words.get() + table_words;
+    if (is_first)
+      buffer_ = std::move(words);
     else
-      first_segment_ = std::move(words);
-    return {begin, count};
+      extra_segments_.push_back(std::move(words));
+    return {segment, count};
   }
 
   std::size_t words_hint_;
-  std::shared_ptr<capnp::word[]> first_segment_;
+  std::shared_ptr<capnp::word[]> buffer_;  ///< Holds the table and the first segment.
   /// Used only if the size hint was too small.
   std::vector<std::shared_ptr<capnp::word[]>> extra_segments_;
 };
@@ -242,21 +303,8 @@ log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_con
   if (!content.changes.empty())
     encode_changes(root.initChanges(static_cast<unsigned>(content.changes.size())),
                    content.changes);
-  if (!content.outcomes.empty()) {
-    auto list = root.initOutcomes(static_cast<unsigned>(content.outcomes.size()));
-    for (unsigned i = 0; i < list.size(); ++i) {
-      list[i].setSession(content.outcomes[i].session.value);
-      list[i].setSequence(content.outcomes[i].sequence.value);
-      list[i].setReply(data_of(content.outcomes[i].reply));
-    }
-  }
-  if (!content.sessions.empty()) {
-    auto list = root.initSessions(static_cast<unsigned>(content.sessions.size()));
-    for (unsigned i = 0; i < list.size(); ++i) {
-      list[i].setSession(content.sessions[i].session.value);
-      list[i].setFirstOpen(content.sessions[i].first_open.value);
-    }
-  }
+  if (!content.outcomes.empty()) encode_request_outcomes(root, content.outcomes);
+  if (!content.sessions.empty()) encode_session_updates(root, content.sessions);
   if (!content.members.empty())
     encode_members(root.initMembers(static_cast<unsigned>(content.members.size())),
                    content.members);
@@ -265,6 +313,8 @@ log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_con
                          content.marks);
   return {index, epoch, message.finish()};
 }
+
+// -- Decoding
 
 entry_reader::entry_reader(const log_entry& entry)
     : bytes_(entry.bytes),
@@ -283,27 +333,33 @@ entry_content effects_of(const log_entry& entry) {
     content.changes.push_back({kind, std::string{key}, std::string{value}});
   }
   for (auto each : from.getOutcomes())
-    content.outcomes.push_back(
-        {{each.getSession()}, {each.getSequence()}, std::string{text_of(each.getReply())}});
+    content.outcomes.push_back({.session = {each.getSession()},
+                                .sequence = {each.getSequence()},
+                                .reply = std::string{text_of(each.getReply())}});
   for (auto each : from.getSessions())
-    content.sessions.push_back({{each.getSession()}, {each.getFirstOpen()}});
+    content.sessions.push_back(
+        {.session = {each.getSession()}, .first_open = {each.getFirstOpen()}});
   return content;
 }
 
 std::optional<std::string> body_of(message::AsyncRequest::Reader request,
                                    capnp::List<message::Change>::Reader changes) {
   std::string body{text_of(request.getBody())};
-  const std::size_t size = request.getSharedSize();
-  if (size == 0) return body;
+  const std::size_t shared_size = request.getSharedSize();
+  if (shared_size == 0) return body;
 
   // The offsets come from a disk or a peer, so check each before it is used.
-  if (request.getSharedChangeIndex() >= changes.size() ||
-      request.getSharedBodyOffset() > body.size())
+  const std::size_t body_offset = request.getSharedBodyOffset();
+  if (request.getSharedChangeIndex() >= changes.size() || body_offset > body.size())
     return std::nullopt;
   const auto change = changes[request.getSharedChangeIndex()];
-  const std::size_t from = request.getSharedValueOffset();
-  if (!change.isValue() || from + size > change.getValue().size()) return std::nullopt;
-  body.insert(request.getSharedBodyOffset(), text_of(change.getValue()).substr(from, size));
+  if (!change.isValue()) return std::nullopt;
+  const std::string_view value = text_of(change.getValue());
+  const std::size_t value_offset = request.getSharedValueOffset();
+  if (value_offset + shared_size > value.size()) return std::nullopt;
+
+  // Put back the range that encode_async_body() has left out.
+  body.insert(body_offset, value.substr(value_offset, shared_size));
   return body;
 }
 
@@ -324,10 +380,10 @@ std::vector<durable_mark> durable_marks_of(const log_entry& entry) {
   entry_reader opened{entry};
   std::vector<durable_mark> marks;
   for (auto mark : opened.get().getDurableMarks())
-    marks.push_back({{mark.getNode()},
-                     mark.getIncarnation(),
-                     {mark.getAnnouncedIndex()},
-                     {{mark.getEpoch()}, {mark.getIndex()}}});
+    marks.push_back({.node = {mark.getNode()},
+                     .incarnation = mark.getIncarnation(),
+                     .announced_index = {mark.getAnnouncedIndex()},
+                     .durable = {.epoch = {mark.getEpoch()}, .index = {mark.getIndex()}}});
   return marks;
 }
 
@@ -347,7 +403,8 @@ std::optional<log_entry> decode_entry(capnp::Data::Reader bytes, const frame& fr
 
   // A reference saves a copy, but keeps the whole frame in memory for as long as the entry.
   log_entry entry;
-  if (bytes.size() >= zero_copy_bytes_min && bytes.size() > from.size() / 2)
+  const bool is_most_of_frame = bytes.size() > from.size() / 2;
+  if (bytes.size() >= zero_copy_bytes_min && is_most_of_frame)
     entry.bytes = {text_of(bytes), std::make_shared<const frame>(from)};
   else
     entry.bytes = std::make_shared<const std::string>(text_of(bytes));

@@ -87,6 +87,8 @@ struct recovery_state {
     return kind == recovery_kind::recovering && (votes_intact || rolled_back);
   }
   bool can_vote() const { return counts_for_quorum() || is_uncertain(); }
+  /// Returns true if the replica has forgotten none of its votes, even if it has lost entries.
+  bool remembers_all_votes() const { return can_vote() && !rolled_back; }
   /// Marks the replica as caught up, so that the replica counts toward quorums again.
   void admit() {
     kind = recovery_kind::member;

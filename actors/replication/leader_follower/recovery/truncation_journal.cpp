@@ -21,6 +21,8 @@
 
 namespace understudy::raft {
 
+// -- Deriving the losses of an entry
+
 namespace {
 
 /// Returns the distinct keys of the selected changes, in order of first occurrence.
@@ -135,6 +137,8 @@ loss_state loss_state_from_snapshot(const loss_key& key, session_id session,
 
 namespace understudy::raft::truncation_journal {
 
+// -- Truncating uncommitted entries
+
 namespace {
 
 /// A view of the records that remain after a truncation: the applied state plus the unapplied
@@ -148,19 +152,22 @@ class surviving_records {
       for (auto& each : effects.changes) apply(std::move(each));
     }
   }
-  /// Returns the digest of the given records for loss::etag, or 0 if the digest cannot be
-  /// determined.
+  /// Returns the digest of the given records for loss::etag, or `unknown_digest`.
   std::uint64_t digest_of(const std::vector<std::string>& keys) const {
-    if (store_.applied < store_.consistent_index) return 0;
+    // Until the log is applied up to the consistent index, the records mix several points in time.
+    if (store_.applied < store_.consistent_index) return unknown_digest;
     records_digest sum;
     for (const auto& key : keys) {
-      if (key.empty()) return 0;  // An empty key may denote a change that clears all records.
+      // An empty key may denote a change that clears all records.
+      if (key.empty()) return unknown_digest;
       sum.add(key, get(key));
     }
     return sum.value();
   }
 
  private:
+  static constexpr std::uint64_t unknown_digest = 0;
+
   void apply(change&& next) {
     if (next.kind == change_kind::cleared) {
       cleared_ = true;
@@ -178,8 +185,9 @@ class surviving_records {
   }
 
   const replica_store& store_;
+  /// The records that the unapplied entries change. nullopt stands for an erased record.
   std::unordered_map<std::string, std::optional<std::string>, keyed_hash> overlay_;
-  bool cleared_ = false;
+  bool cleared_ = false;  ///< True if an unapplied entry has erased all applied records.
 };
 
 /// Returns the losses of the entries after `last` that the journal does not have yet.
@@ -248,13 +256,15 @@ bool ensure_journaled_after(follower_actor* self, log_index last, const std::str
     auto waiters = std::exchange(current.journal_waiters, {});
 
     // A full disk only postpones the truncation. Any other error ends the role.
-    const bool full = !journaled && journaled.error().code == errc::disk_full;
-    if (!journaled && !full) throw std::runtime_error{journaled.error().text};
+    const bool is_disk_full = !journaled && journaled.error().code == errc::disk_full;
+    if (!journaled && !is_disk_full) throw std::runtime_error{journaled.error().text};
     if (journaled) report_losses(self, *journaled);
-    for (auto& each : waiters) each(!full);
+    for (auto& each : waiters) each(/*journaled=*/!is_disk_full);
   });
   return false;
 }
+
+// -- Setting a diverged log aside
 
 namespace {
 
@@ -262,7 +272,9 @@ namespace {
 /// flag and quarantines the files.
 void mark_diverged_and_restart(follower_actor* self) {
   auto next = self->store().recovery;
-  next.votes_intact = next.can_vote() && !next.rolled_back;
+  // The replica gives up its entries, but the next start copies its vote into the new log. It may
+  // therefore keep voting, unless it had lost votes before. Ask that before `kind` changes.
+  next.votes_intact = next.remembers_all_votes();
   next.kind = recovery_kind::recovering;
   next.diverged = true;
   persist_recovery_state(self, std::move(next), [] { throw std::runtime_error{diverged_text}; });

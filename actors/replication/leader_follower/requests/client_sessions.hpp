@@ -108,6 +108,11 @@ class client_sessions {
   static std::size_t size_of(const std::string& reply) { return reply.size(); }
   using table = session_table<std::string, size_of>;
 
+  /// Each loads one entry from the front of `from`, which must hold a whole header, and removes the
+  /// entry from `from`. Returns false if the entry is malformed.
+  bool load_client(std::string_view& from);
+  bool load_key(std::string_view& from);
+
   std::size_t sessions_max_;
   // Separate tables keep idempotency keys from evicting clients.
   table clients_;  ///< The logical time is the log index.

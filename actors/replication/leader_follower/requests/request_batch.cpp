@@ -4,8 +4,8 @@
 // 2. execute_one() answers a retry with its stored reply or rejection, and refuses what must not
 //    run.
 // 3. run_handler() runs the service's handler in a transaction. A read ends here.
-// 4. admit_write() checks that the group has room for the write, which then joins the *open entry*,
-//    the log entry being built.
+// 4. admit_write() checks that the group has memory and disk space (*room*) for the write, which
+//    then joins the *open entry*, the log entry being built.
 //
 // Terms:
 // - The *backlog* is the leader's uncommitted entries. When it is full, each user may still write a
@@ -131,7 +131,69 @@ std::optional<rejection> check_room(const node_context& node, const request_view
   return check_disks(node, view, request_type, voters);
 }
 
+/// Returns what the replies to `slice` must wait for, unless reply_mode_of() finds an exception.
+acknowledgement requested_mode_of(request_slice& slice, acknowledgement service_mode) {
+  const auto submitted = slice.batch();
+  const auto mode = acknowledgement_of(submitted, service_mode);
+
+  // With `async`, a leader that has been replaced could reply without its successor's writes. A
+  // client that asks for consistent reads must therefore wait for a quorum.
+  const bool wants_consistent_reads = submitted.getExplicitReads() || submitted.getMinIndex() != 0;
+  return wants_consistent_reads ? std::max(mode, acknowledgement::quorum) : mode;
+}
+
+/// Returns the reply to a request whose session has expired.
+///
+/// After a rejection, the client repeats the whole batch in a new session. That would run the
+/// requests of earlier slices twice, so a later slice reports the outcome as unknown instead.
+request_reply expired_session_reply(request_sequence sequence, bool is_later_slice) {
+  return {.sequence = sequence,
+          .outcome = is_later_slice ? message::Outcome::UNKNOWN : message::Outcome::REJECTED,
+          .reason = message::Reason::SESSION_EXPIRED,
+          .text = {},
+          .body = {}};
+}
+
+/// Deducts what one request has used from `limits`, so that the next request cannot use it too.
+void deduct_usage(batch_limits& limits, std::size_t logged_bytes, std::size_t reply_bytes) {
+  limits.available_bytes -= std::min(limits.available_bytes, logged_bytes);
+  limits.reserve_bytes -= std::min(limits.reserve_bytes, logged_bytes);
+  limits.replied_bytes += reply_bytes;
+}
+
+/// Finds the retries that a later call of the same actor has overtaken (ordered_calls.hpp).
+///
+/// An actor's ordered calls form a *chain* of consecutive sequence numbers. getFollowers() is the
+/// number of calls that come after a request in its chain, and has nothing to do with Raft.
+class call_chain_tracker {
+ public:
+  call_chain_tracker(uncommitted_state& state, session_id session)
+      : state_(state), session_(session) {}
+
+  /// Returns true if a later call of the chain of `request` has been executed. Must be called for
+  /// the requests of a slice in their order.
+  bool has_later_call_run(message::Request::Reader request) {
+    // At the first request of each chain, search backward for the last call with a stored reply.
+    const request_sequence sequence{request.getSequence()};
+    if (sequence > chain_end_) {
+      chain_end_ = {sequence.value + request.getFollowers()};
+      last_run_ = chain_end_;
+      while (last_run_ > sequence && !state_.find_reply(session_, last_run_)) --last_run_.value;
+    }
+    return request.getFollowers() > 0 && last_run_ > sequence;
+  }
+
+ private:
+  uncommitted_state& state_;
+  session_id session_;
+  request_sequence chain_end_;  ///< The last call of the current chain.
+  /// The last call of that chain that has been executed, or its first call if none has.
+  request_sequence last_run_;
+};
+
 }  // namespace
+
+// -- Executing a slice
 
 pending_reply request_batch::execute(request_slice& slice, understudy::epoch epoch,
                                      log_index next_index, batch_limits limits,
@@ -145,11 +207,7 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   replies.reserve(requests.size());
   const auto outcomes_before = outcomes_added_;
 
-  auto mode = acknowledgement_of(submitted, group_.acknowledge.mode);
-  // The client asks for consistent reads. With `async`, a leader that has been replaced could reply
-  // without its successor's writes, so wait for a quorum.
-  if (submitted.getExplicitReads() || submitted.getMinIndex() != 0)
-    mode = std::max(mode, acknowledgement::quorum);
+  const auto mode = requested_mode_of(slice, group_.acknowledge.mode);
 
   // Complete the limits with what applies to this batch alone.
   limits.read_only = submitted.getReadOnly();
@@ -159,51 +217,32 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
 
   const bool session_known = uncommitted_.has_session(session);
   const auto replied_below = uncommitted_.first_open(session);
-  // If the session has expired, its requests are normally rejected. The client then repeats the
-  // whole batch in a new session. That would run the requests of earlier slices twice, so a later
-  // slice reports the outcome as unknown instead.
-  const auto outcome_of_expiry =
-      slice.progress.is_continued ? message::Outcome::UNKNOWN : message::Outcome::REJECTED;
-
-  // An actor's ordered calls form a chain of consecutive sequence numbers. getFollowers() is the
-  // number of calls that come after a request in its chain, and has nothing to do with Raft's
-  // followers (ordered_calls.hpp).
-  request_sequence last_follower;  // The end of the current chain of ordered calls.
-  request_sequence last_run;       // The last call of that chain that has been executed.
+  const bool is_later_slice = slice.progress.is_continued;
+  call_chain_tracker chains{uncommitted_, session};
   while (const auto next = slice.next()) {
     prefetch_records(uncommitted_, requests, next->position);
     const auto request = requests[next->position];
     const request_sequence sequence{request.getSequence()};
     if (!session_known) {
-      replies.push_back({sequence, outcome_of_expiry, message::Reason::SESSION_EXPIRED, {}, {}});
+      replies.push_back(expired_session_reply(sequence, is_later_slice));
       continue;
     }
     if (sequence < replied_below) continue;  // The client already has the reply.
 
-    // A retry must not run after a later call of its chain. At the first request of each chain,
-    // search backward for the last call that has a stored reply.
-    if (sequence > last_follower) {
-      last_follower = {sequence.value + request.getFollowers()};
-      last_run = last_follower;
-      while (last_run > sequence && !uncommitted_.find_reply(session, last_run)) --last_run.value;
-    }
-    const bool has_run_follower = request.getFollowers() > 0 && last_run > sequence;
+    // A retry must not run after a later call of its chain.
+    const bool has_later_call_run = chains.has_later_call_run(request);
     const auto* refusal =
-        has_run_follower || request.getIsOvertaken() ? &overtaken_retry : next->refusal;
+        has_later_call_run || request.getIsOvertaken() ? &overtaken_retry : next->refusal;
 
     const auto bytes_before = bytes_;
     replies.push_back(execute_one(session, request, refusal, next_index, limits, mode));
     auto& reply = replies.back();
     // Once that later call is committed, no future leader will execute this request either, so the
     // rejection is final.
-    if (has_run_follower && limits.is_pinned && reply.outcome == message::Outcome::REJECTED)
+    if (has_later_call_run && limits.is_pinned && reply.outcome == message::Outcome::REJECTED)
       reply.is_final = true;
 
-    // What this request has used is no longer available to the next one.
-    const auto added_bytes = bytes_ - bytes_before;
-    limits.available_bytes -= std::min(limits.available_bytes, added_bytes);
-    limits.reserve_bytes -= std::min(limits.reserve_bytes, added_bytes);
-    limits.replied_bytes += reply.size();
+    deduct_usage(limits, /*logged_bytes=*/bytes_ - bytes_before, reply.size());
     slice.progress.reply_bytes = limits.replied_bytes;
     if (bytes_ >= limits.entry_bytes) next_index = flush_entry();
   }
@@ -244,6 +283,8 @@ log_index request_batch::required_commit_of(const std::vector<reply_type>& repli
   return required;
 }
 
+// -- Answering one request
+
 /// Answers one request: with its earlier answer if it is a retry, and otherwise by its handler.
 request_batch::reply_type request_batch::execute_one(session_id session,
                                                      message::Request::Reader request,
@@ -254,16 +295,15 @@ request_batch::reply_type request_batch::execute_one(session_id session,
 
   // A retry in the same session gets the same answer as the first attempt.
   const auto* reply = uncommitted_.find_reply(session, sequence);
-  if (reply != nullptr)
-    return {sequence, message::Outcome::DONE, message::Reason::NONE, {}, {}, reply};
+  if (reply != nullptr) return {.sequence = sequence, .text = {}, .body = {}, .body_ref = reply};
   const auto* rejected = uncommitted_.rejected().find(session, sequence);
   if (rejected != nullptr) return refusal_reply(sequence, *rejected);
   if (limits.is_pinned && uncommitted_.rejected().may_have_forgotten(session, sequence))
-    return {sequence,
-            message::Outcome::UNKNOWN,
-            message::Reason::OVERLOADED,
-            "the leader has rejected too many requests to remember this one; retry later",
-            {}};
+    return {.sequence = sequence,
+            .outcome = message::Outcome::UNKNOWN,
+            .reason = message::Reason::OVERLOADED,
+            .text = "the leader has rejected too many requests to remember this one; retry later",
+            .body = {}};
 
   // With an idempotency key, so does a retry from another session.
   const auto key = scoped_idempotency_key(group_.service, request);
@@ -295,6 +335,8 @@ request_batch::reply_type request_batch::execute_one(session_id session,
     uncommitted_.add(session_update{all_keys_session, {}}, next_index);
   return result;
 }
+
+// -- Idempotency keys
 
 std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
     session_id session, std::uint64_t key, message::Request::Reader request,
@@ -398,6 +440,8 @@ request_batch::reply_type request_batch::reject(session_id session, request_sequ
   return refusal_reply(sequence, std::move(cause));
 }
 
+// -- Running the handler, and logging its write
+
 /// Runs the handler in a transaction, and adds the changes and the reply to the open entry.
 request_batch::reply_type request_batch::run_handler(session_id session,
                                                      message::Request::Reader request,
@@ -437,8 +481,11 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   const bool must_log = request.getCacheReply() && !limits.disk_full;
   const bool repeatable = !view.has_changes() && !must_log && view.is_read_only();
   if (repeatable)
-    return {sequence, message::Outcome::DONE, message::Reason::NONE,  {}, std::move(bytes),
-            nullptr,  view.required_commit(), std::move(outcome.tail)};
+    return {.sequence = sequence,
+            .text = {},
+            .body = std::move(bytes),
+            .required_commit = view.required_commit(),
+            .tail = std::move(outcome.tail)};
   bytes += outcome.tail.bytes;
 
   // The loss journal needs a copy of a write that may be acknowledged before it is committed.
@@ -461,8 +508,11 @@ request_batch::reply_type request_batch::run_handler(session_id session,
   const auto changes = add_changes(view.take_changes(), next_index);
   if (body) {
     bytes_ += body_bytes;
-    uncommitted_.add({outcome_count(), changes.first, changes.second, request.getType()}, *body,
-                     next_index);
+    const async_request logged{.outcome_index = outcome_count(),
+                               .changes_begin = changes.first,
+                               .changes_end = changes.second,
+                               .type = request.getType()};
+    uncommitted_.add(logged, *body, next_index);
   }
   bytes_ += bytes.size();
   const auto* stored_reply =
@@ -510,7 +560,7 @@ std::optional<rejection> request_batch::admit_write(message::Request::Reader req
 bool request_batch::use_backlog_reserve(std::uint32_t user, std::size_t bytes,
                                         std::size_t backlog_bytes_max, log_index next_index) {
   constexpr std::size_t overhead_bytes = 256;  // The leader's bookkeeping for one write.
-  backlog_reserve_.release(0, uncommitted_.commit().value);
+  backlog_reserve_.release(/*first=*/0, /*last=*/uncommitted_.commit().value);
   bytes += overhead_bytes;
   if (bytes > backlog_reserve_.room(user, backlog_bytes_max)) return false;
   backlog_reserve_.add(user, bytes, next_index.value);
@@ -532,11 +582,13 @@ std::pair<std::size_t, std::size_t> request_batch::add_changes(std::vector<chang
   return {first_change, first_change + changes.size()};
 }
 
+// -- Sessions, periodic tasks and finishing an entry
+
 pending_reply request_batch::open_session(message::OpenSession::Reader request, const sender& from,
                                           understudy::epoch epoch, log_index next_index) {
   auto session = propose_session_id(now_ms(), request.getNonce());
   while (uncommitted_.has_session(session)) ++session.value;
-  uncommitted_.add(session_update{session, {1}}, next_index);
+  uncommitted_.add(session_update{.session = session, .first_open = {1}}, next_index);
   auto reply_frame =
       make_session_opened({node_.id, group_.replica}, from, epoch, request.getNonce(), session);
   // Always wait for a quorum, regardless of the acknowledgement mode. Losing the session would lose

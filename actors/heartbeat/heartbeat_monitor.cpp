@@ -43,6 +43,9 @@ constexpr milliseconds early_silence_min{100};
 /// the event loop reads its links, so a live peer would have been heard.
 constexpr int excusing_pauses_max = 16;
 
+/// Stands for the incarnation of a node that has not been heard, or whose process has ended.
+constexpr std::uint64_t no_incarnation = 0;
+
 constexpr auto alive_metric = "understudy_node_alive";
 
 /// What the monitor knows about one other node.
@@ -53,17 +56,20 @@ struct monitored_node {
   peer identity;
   phi_accrual detector;
   node_state state = node_state::unknown;
+  // The last change of `state`: its number among the changes of all nodes, and why it happened.
   std::uint64_t version = 0;
   std::string reason;
   status_cause cause = status_cause::none;
-  std::uint64_t incarnation = 0;        ///< 0 until the first heartbeat arrives.
-  std::uint64_t ended_incarnation = 0;  ///< The last incarnation that left or was replaced.
+  std::uint64_t incarnation = no_incarnation;        ///< That of the latest heartbeat.
+  std::uint64_t ended_incarnation = no_incarnation;  ///< The last one that left or was replaced.
   /// Until this time, heartbeats of `ended_incarnation` are ignored as delayed.
   time_point ignore_ended_until;
   std::optional<time_point> last_contact;
-  int local_pauses = 0;          ///< The pauses of the local process since the last sign of life.
-  time_point grace_until;        ///< A local pause excuses the silence until this time.
-  bool suspected_early = false;  ///< True if only the early watchers were notified of a suspicion.
+  int local_pauses = 0;    ///< The pauses of the local process since the last sign of life.
+  time_point grace_until;  ///< A local pause excuses the silence until this time.
+  /// True while the node is `alive`, but the early watchers have been warned. A missed heartbeat or
+  /// a closed connection sets the flag, and the next heartbeat or change of `state` clears it.
+  bool suspected_early = false;
   metrics::gauge alive_gauge;
 };
 
@@ -111,7 +117,7 @@ class heartbeat_monitor final : public node_actor {
   void confirm_exit(const monitored_node& target, status_cause cause, const char* reason);
   void notify_early(const monitored_node& target, node_state state, status_cause cause,
                     const char* reason);
-  void notify_membership(const node_status_changed& change);
+  void notify_callbacks(const node_status_changed& change);
   void publish(const monitored_node& target);
   // Exchanging reports.
   void send_heartbeats();
@@ -134,17 +140,17 @@ class heartbeat_monitor final : public node_actor {
   view_ptr view_ = node().view();  ///< The view that `nodes_` reflects.
   std::vector<monitored_node> nodes_;
   std::vector<watch_nodes> watchers_;
-  std::uint64_t last_version_ = 0;
-  std::uint64_t sequence_ = 0;
-  time_point tick_due_;
+  std::uint64_t last_version_ = 0;  ///< Counts the changes of all nodes' states.
+  std::uint64_t sequence_ = 0;      ///< Counts the rounds of heartbeats that this node has sent.
+  time_point tick_due_;             ///< When the next tick should run.
   metrics::histogram loop_delays_ = node().metrics->make_histogram(
       "understudy_event_loop_delay_seconds", "Time by which the heartbeat timer fired late");
   time_point on_schedule_since_;  ///< The time since which no local tick has been late.
   metrics::counter local_pauses_;
   clock_skew_monitor skew_monitor_;
   speed_monitor speed_monitor_{node()};
-  time_point clock_check_due_;
-  time_point compaction_due_;
+  time_point clock_check_due_;  ///< When the peers' clocks are next compared with this node's.
+  time_point compaction_due_;   ///< When a full disk may next prompt the replicas to compact.
 };
 
 heartbeat_monitor::heartbeat_monitor(caf::actor_config& config, node_ptr context,
@@ -200,7 +206,7 @@ void heartbeat_monitor::handle_leave(message::Leave::Reader leave, const underst
   const auto incarnation = leave.getIncarnation();
   auto* target = find(from.node);
   if (target == nullptr) return;
-  if (incarnation == 0 || target->incarnation != incarnation) return;
+  if (incarnation == no_incarnation || target->incarnation != incarnation) return;
 
   end_incarnation(*target, now());
   if (target->state == node_state::alive)
@@ -275,8 +281,10 @@ void heartbeat_monitor::tick() {
   const auto delay = time - tick_due_;
   loop_delays_.observe(delay);
   node().observed->failures.record_busy_loop(delay, time, node().timing.request_timeout);
-  if (delay > node().timing.heartbeat_timeout / 4) discount_local_pause(time);
-  if (delay > node().timing.heartbeat / 2) on_schedule_since_ = time;
+  const bool was_paused = delay > node().timing.heartbeat_timeout / 4;
+  const bool is_off_schedule = delay > node().timing.heartbeat / 2;
+  if (was_paused) discount_local_pause(time);
+  if (is_off_schedule) on_schedule_since_ = time;
 
   // Refresh what this node knows, and tell the peers.
   follow_view();
@@ -300,12 +308,12 @@ void heartbeat_monitor::tick() {
 /// Marks `target` as alive, because a heartbeat of its process `incarnation` has arrived.
 void heartbeat_monitor::record_sign_of_life(monitored_node& target, std::uint64_t incarnation) {
   const auto time = now();
-  if (incarnation == 0) return;
+  if (incarnation == no_incarnation) return;
   // A heartbeat that was delayed must not revive a process that has ended.
   if (incarnation == target.ended_incarnation && time < target.ignore_ended_until) return;
 
   // The intervals from before a restart or an outage say nothing about the coming ones.
-  const bool restarted = target.incarnation != 0 && target.incarnation != incarnation;
+  const bool restarted = target.incarnation != no_incarnation && target.incarnation != incarnation;
   if (restarted) end_incarnation(target, time);
   if (restarted || target.state != node_state::alive) {
     target.detector.reset(time);
@@ -330,6 +338,7 @@ void heartbeat_monitor::record_sign_of_life(monitored_node& target, std::uint64_
     notify_early(target, node_state::alive, status_cause::heartbeat, "is reachable again");
 }
 
+/// Suspects `target`, or warns the early watchers, if it has been silent for too long.
 void heartbeat_monitor::check_liveness(monitored_node& target, time_point time) {
   if (target.state != node_state::alive) return;
   if (target.detector.silence(time) < node().timing.heartbeat) return;  // None is missing yet.
@@ -387,7 +396,7 @@ void heartbeat_monitor::discount_local_pause(time_point time) {
 void heartbeat_monitor::end_incarnation(monitored_node& target, time_point time) {
   target.ended_incarnation = target.incarnation;
   target.ignore_ended_until = time + node().timing.heartbeat_timeout;
-  node().ports.busy_heartbeat->set_incarnation(target.identity.id, 0);
+  node().ports.busy_heartbeat->set_incarnation(target.identity.id, no_incarnation);
 }
 
 // -- Telling the watchers
@@ -423,7 +432,7 @@ void heartbeat_monitor::confirm_exit(const monitored_node& target, status_cause 
   if (target.state != node_state::suspected || target.cause != status_cause::silence) return;
   auto change = status_of(target, cause);
   change.reason = reason;
-  notify_membership(change);
+  notify_callbacks(change);
 }
 
 void heartbeat_monitor::notify_early(const monitored_node& target, node_state state,
@@ -439,15 +448,20 @@ void heartbeat_monitor::notify_early(const monitored_node& target, node_state st
 }
 
 /// Notifies only the watchers with a callback, of news that leaves the node's state as it is.
-void heartbeat_monitor::notify_membership(const node_status_changed& change) {
+void heartbeat_monitor::notify_callbacks(const node_status_changed& change) {
   for (const auto& each : watchers_)
     if (each.on_change) notify_watcher(each, change);
 }
 
 void heartbeat_monitor::publish(const monitored_node& target) {
   if (table_)
-    table_->put({target.identity.id, target.identity.name, target.state, target.version,
-                 target.reason, target.last_contact, target.cause});
+    table_->put({.node = target.identity.id,
+                 .name = target.identity.name,
+                 .state = target.state,
+                 .version = target.version,
+                 .reason = target.reason,
+                 .last_contact = target.last_contact,
+                 .cause = target.cause});
 }
 
 // -- Exchanging reports
@@ -476,6 +490,28 @@ address_table::node_reports read_address_reports(message::Heartbeat::Reader hear
                         std::string{each.getReason()}.substr(0, reason_bytes_max)};
   }
   return reports;
+}
+
+void write_memory_report(const memory_report& report, message::Heartbeat::Builder out) {
+  auto memory = out.initMemory();
+  memory.setLimitBytes(report.limit);
+  memory.setRoomBytes(report.room);
+  memory.setRecordBytes(report.records);
+  memory.setKeyBytes(report.keys);
+  memory.setKeyShareBytes(report.key_share);
+  memory.setLargestKeyUser(report.largest_key_user);
+  memory.setLargestUserKeyBytes(report.largest_user_keys);
+}
+
+memory_report read_memory_report(message::Heartbeat::Reader heartbeat) {
+  const auto memory = heartbeat.getMemory();
+  return {.limit = memory.getLimitBytes(),
+          .room = memory.getRoomBytes(),
+          .records = memory.getRecordBytes(),
+          .keys = memory.getKeyBytes(),
+          .key_share = memory.getKeyShareBytes(),
+          .largest_key_user = memory.getLargestKeyUser(),
+          .largest_user_keys = memory.getLargestUserKeyBytes()};
 }
 
 void heartbeat_monitor::send_heartbeats() {
@@ -508,27 +544,21 @@ void heartbeat_monitor::send_heartbeats() {
 
     // The node's virtual addresses and its memory.
     write_address_reports(addresses, builder);
-    if (!node().memory->is_limited()) return;
-    auto memory = builder.initMemory();
-    memory.setLimitBytes(report.limit);
-    memory.setRoomBytes(report.room);
-    memory.setRecordBytes(report.records);
-    memory.setKeyBytes(report.keys);
-    memory.setKeyShareBytes(report.key_share);
-    memory.setLargestKeyUser(report.largest_key_user);
-    memory.setLargestUserKeyBytes(report.largest_user_keys);
+    if (node().memory->is_limited()) write_memory_report(report, builder);
   };
 
-  for (const auto& target : nodes_)
-    (void)node().send(target.identity.id,
-                      make_frame<message::Heartbeat>({0, {node().id, key()}, key(), {}},
-                                                     std::bind_front(fill, target.identity.id)));
+  // Each peer's monitor is registered under the same key as this one.
+  const envelope head{.from = {node().id, key()}, .to = key(), .epoch = {}};
+  for (const auto& target : nodes_) {
+    const auto to = target.identity.id;
+    (void)node().send(to, make_frame<message::Heartbeat>(head, std::bind_front(fill, to)));
+  }
 }
 
 void heartbeat_monitor::send_leave() {
   for (const auto& target : nodes_)
     (void)send_frame<message::Leave>(
-        {target.identity.id, key()}, {},
+        {target.identity.id, key()}, /*epoch=*/{},
         [this](message::Leave::Builder leave) { leave.setIncarnation(node().incarnation); });
 }
 
@@ -558,16 +588,13 @@ void heartbeat_monitor::record_reports(const monitored_node& target,
   node().observed->links.record(target.identity.id, std::move(unheard),
                                 members_of(heartbeat.getUnheardBy()));
 
-  // Record the sender's virtual addresses, and its room on disk and in memory.
+  // Record the sender's virtual addresses, and the space that it has left on disk and in memory.
   node().observed->address_reports.replace(target.identity.id,
                                            read_address_reports(heartbeat, *view_));
   node().disk_space->on_peer_report(target.identity.id, heartbeat.getDiskRoom());
-  if (!heartbeat.hasMemory()) return;
-  const auto memory = heartbeat.getMemory();
-  node().memory->on_peer_report(
-      target.identity.id, target.identity.name,
-      {memory.getLimitBytes(), memory.getRoomBytes(), memory.getRecordBytes(), memory.getKeyBytes(),
-       memory.getKeyShareBytes(), memory.getLargestKeyUser(), memory.getLargestUserKeyBytes()});
+  if (heartbeat.hasMemory())
+    node().memory->on_peer_report(target.identity.id, target.identity.name,
+                                  read_memory_report(heartbeat));
 }
 
 void heartbeat_monitor::forget_reports(node_id of) {
@@ -643,8 +670,8 @@ void heartbeat_monitor::follow_view() {
     // A view from the configuration file does not know when the nodes have joined.
     if (!before || !after || previous->is_provisional) continue;
     if (before->joined_at == after->joined_at) continue;
-    notify_membership(status_of(target, status_cause::removal));
-    notify_membership(status_of(target, status_cause::none));
+    notify_callbacks(status_of(target, status_cause::removal));
+    notify_callbacks(status_of(target, status_cause::none));
   }
 
   // Monitor the nodes that are new.
@@ -662,7 +689,7 @@ void heartbeat_monitor::add(const peer& other) {
       alive_metric, "1 if the failure detector considers the node alive, else 0",
       {{"node", other.name}});
   publish(nodes_.back());
-  notify_membership(status_of(nodes_.back(), status_cause::none));
+  notify_callbacks(status_of(nodes_.back(), status_cause::none));
 }
 
 void heartbeat_monitor::forget(const monitored_node& target) {
@@ -672,7 +699,7 @@ void heartbeat_monitor::forget(const monitored_node& target) {
   forget_reports(other.id);
   node().observed->clocks.forget(other.id);
   node().metrics->remove_gauge(alive_metric, {{"node", other.name}});
-  node().ports.busy_heartbeat->set_incarnation(other.id, 0);
+  node().ports.busy_heartbeat->set_incarnation(other.id, no_incarnation);
   skew_monitor_.forget(other);
   speed_monitor_.forget(other);
 

@@ -10,6 +10,8 @@
 // - The *granters* are the nodes that vote on the lease (lease_rules.hpp).
 // - To *fence* a peer is to stop it by force. A candidate fences each *rival*, a peer that could be
 //   active, unless the rival *consents* to the takeover (takeover_rules.hpp).
+// - An *obstacle* is a reason why this node could not take over. The *workload* is what the active
+//   node runs for its clients.
 // - A peer is *stopped* from its fence or its announced shutdown until it is heard again.
 // - A *nonce* is a random number that identifies one start of a node.
 // - A node is *reluctant* if it should become active only for lack of another node.
@@ -75,7 +77,10 @@ void role_base::tick() {
 
   // The role acts first, because it may end, and must then not advertise itself any more.
   follow_startup();
-  on_tick(lateness > takeover_timing().pause_max() ? lateness : duration{0});
+
+  // A small delay is normal. Only a longer one is reported to the role as a pause of the process.
+  const bool was_paused = lateness > takeover_timing().pause_max();
+  on_tick(was_paused ? lateness : duration{0});
   if (is_ending()) return;
   broadcast_heartbeat();
   repeat_handover();
@@ -104,9 +109,9 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
   // Learn what the peer knows about the group.
   if (peer.is_active()) view().fence_error.clear();
   view().highest_epoch = std::max(view().highest_epoch, from.epoch);
-  view().previous.merge({{heartbeat.getLastActiveNode()},
-                         {heartbeat.getLastActiveEpoch()},
-                         heartbeat.getLastActiveGraceful()});
+  view().previous.merge({.node = {heartbeat.getLastActiveNode()},
+                         .epoch = {heartbeat.getLastActiveEpoch()},
+                         .graceful = heartbeat.getLastActiveGraceful()});
   view().highest_epoch = std::max(view().highest_epoch, view().previous.epoch);
   const auto peer_state = peer;  // Copy, because on_heartbeat() may modify the view.
 
@@ -115,18 +120,23 @@ void role_base::handle_heartbeat(message::FailoverHeartbeat::Reader heartbeat,
   if (peer.hears_this_node) adopt_stopped_peers(heartbeat);
   follow_startup();
 
-  // A candidate asks for consent by a nonzero number in its heartbeat. Consent only if this node
-  // certainly holds no address and is no candidate itself.
-  const bool is_idle = advertised_role_ == message::FailoverRole::PASSIVE ||
-                       advertised_role_ == message::FailoverRole::INELIGIBLE;
-  if (heartbeat.getCandidacy() != 0 && is_idle && !view().release_failed)
-    send_to<message::TakeoverConsent>(from.node, from.epoch, [&](auto consent) {
-      consent.setCandidacy(heartbeat.getCandidacy());
-    });
+  answer_candidacy(heartbeat, from);
 
   // The rest depends on the role.
   if (ran_hook) on_peer_ran_hook(from.node);
   on_heartbeat(from.node, peer_state);
+}
+
+/// Consents to the takeover of a candidate, which asks for that by a nonzero number in its
+/// heartbeat. Consents only if this node certainly holds no address and is no candidate itself.
+void role_base::answer_candidacy(message::FailoverHeartbeat::Reader heartbeat,
+                                 const understudy::sender& from) {
+  const auto candidacy = heartbeat.getCandidacy();
+  const bool is_idle = advertised_role_ == message::FailoverRole::PASSIVE ||
+                       advertised_role_ == message::FailoverRole::INELIGIBLE;
+  if (candidacy == 0 || !is_idle || view().release_failed) return;
+  send_to<message::TakeoverConsent>(from.node, from.epoch,
+                                    [&](auto consent) { consent.setCandidacy(candidacy); });
 }
 
 void role_base::on_conditions(const node_conditions& current) {
@@ -225,9 +235,11 @@ rules::takeover_rules role_base::takeover() {
 }
 
 unsigned role_base::priority() const {
+  // A standby whose workload has failed ranks last, so that another node gets the next chance.
+  constexpr unsigned lowest_priority = 0;
   const bool is_demoted =
       view_->has_workload_failed && advertised_role_ != message::FailoverRole::ACTIVE;
-  return is_demoted ? 0 : configured_priority();
+  return is_demoted ? lowest_priority : configured_priority();
 }
 
 unsigned role_base::configured_priority() const {
@@ -320,8 +332,7 @@ void role_base::release_lease() {
 
 // -- Sending and recording heartbeats
 
-/// Writes this node's state into `heartbeat`. Also updates `is_reluctant_`, so that this node ranks
-/// itself by the same value as its peers do.
+/// Writes this node's state into `heartbeat`.
 void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, farewell kind) {
   // The role and the rank. A node that would not take over advertises itself as ineligible, so that
   // no peer waits for it.
@@ -355,7 +366,12 @@ void role_base::fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, fa
     heartbeat.setMacAddress(kj::arrayPtr(mac.data(), mac.size()));
   }
 
-  // What the peers need for the takeover rules (takeover_rules.hpp).
+  fill_takeover_state(heartbeat, kind);
+}
+
+/// Writes what the peers need for the takeover rules (takeover_rules.hpp). Also updates
+/// `is_reluctant_`, so that this node ranks itself by the same value as its peers do.
+void role_base::fill_takeover_state(message::FailoverHeartbeat::Builder heartbeat, farewell kind) {
   const bool is_active = advertised_role_ == message::FailoverRole::ACTIVE;
   const bool is_candidate = advertised_role_ == message::FailoverRole::CANDIDATE;
   const bool is_standby = is_candidate || advertised_role_ == message::FailoverRole::PASSIVE;
@@ -484,12 +500,18 @@ void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat:
     if (each == view().nonce) peer.hears_this_node = true;
   peer.knows_this_node = peer.hears_this_node || (peer.knows_this_node && !has_restarted);
 
+  record_claim(peer, heartbeat);
+}
+
+/// Records whether `peer` claims the group, and whether it has stopped. Call after its role and its
+/// epoch have been recorded.
+void role_base::record_claim(tracked_peer& peer, message::FailoverHeartbeat::Reader heartbeat) {
   // A *claim* is the epoch in which the peer campaigns or is active. It stays open until the peer
   // reports another role. A delayed heartbeat from before the claim also reports another role, but
   // has a lower epoch, and must not close the claim.
   if (peer.role == message::FailoverRole::ACTIVE || peer.role == message::FailoverRole::CANDIDATE)
-    peer.open_claim = std::max(peer.open_claim, std::optional{sender_epoch});
-  else if (peer.open_claim <= sender_epoch)
+    peer.open_claim = std::max(peer.open_claim, std::optional{peer.epoch});
+  else if (peer.open_claim <= peer.epoch)
     peer.open_claim.reset();
 
   // A peer that is heard is running. The exception is the last heartbeat of a shutdown, after which

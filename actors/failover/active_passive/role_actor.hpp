@@ -158,6 +158,7 @@ class role_base : public supervised_role {
                         const understudy::sender& from);
   void record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat::Reader heartbeat,
                         understudy::epoch sender_epoch);
+  void record_claim(tracked_peer& peer, message::FailoverHeartbeat::Reader heartbeat);
   bool may_have_run_hook(const tracked_peer& peer, message::FailoverHeartbeat::Reader heartbeat);
   void adopt_stopped_peers(message::FailoverHeartbeat::Reader heartbeat);
   void follow_startup();
@@ -168,8 +169,11 @@ class role_base : public supervised_role {
   void repeat_handover();
   void on_late_message(const local_message& msg) override;
   void tick();
+  void answer_candidacy(message::FailoverHeartbeat::Reader heartbeat,
+                        const understudy::sender& from);
   void on_connection_refused(node_id node);
   void fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, farewell kind);
+  void fill_takeover_state(message::FailoverHeartbeat::Builder heartbeat, farewell kind);
   void fill_peer_lists(message::FailoverHeartbeat::Builder heartbeat);
   understudy::epoch heartbeat_epoch() const;
 

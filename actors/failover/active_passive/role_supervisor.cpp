@@ -9,7 +9,8 @@
 // The *conditions* are the local facts that can keep a node from being active (node_conditions).
 // The *granters* are the nodes that vote on the lease, and the *assignment* is their list in the
 // cluster view. A *promise* is a granter's last grant, stored on disk. A granter *counts* once it
-// has *merged*, that is, learned the promises of the other granters (promise_merge.hpp).
+// has *merged*, that is, learned the promises of the other granters (promise_merge.hpp). An
+// *exclusion* is a reason, taken from the cluster view, why this node must not campaign.
 #include "actors/failover/active_passive/role_supervisor.hpp"
 
 #include "actors/failover/active_passive/active.hpp"
@@ -32,9 +33,25 @@ namespace {
 
 /// Returns true if a granter without a lease record learns the last grant from other granters.
 bool can_merge(const group& of, const cluster_view& view) {
-  const auto* granters = view.find_assignment(of.name, 0);
+  const auto* granters = view.find_assignment(of.name, /*partition=*/0);
   return of.safety == safety::lease && view.generation() > 0 && granters != nullptr &&
          granters->replicas.size() > 1;
+}
+
+/// Creates the state that each role passes on to the next.
+std::unique_ptr<group_tracker> make_first_tracker(const group& of, const lease_record& record,
+                                                  std::uint64_t random_number, time_point now) {
+  auto tracker = std::make_unique<group_tracker>();
+  tracker->highest_epoch = record.grant.epoch;
+  tracker->damper = rules::flap_damper{of.timing.flap_max, of.timing.flap_window};
+  tracker->backoff = rules::give_way_backoff{of.timing.give_way_backoff};
+  tracker->nonce = random_number | 1;  // 0 stands for a peer that was never heard.
+  tracker->started_at = now;
+
+  // Begin the two waits that role_base::follow_startup() ends.
+  if (of.timing.startup_listen > duration{0}) tracker->connected_at = now;
+  tracker->has_met_group = !of.fence;
+  return tracker;
 }
 
 }  // namespace
@@ -51,6 +68,8 @@ role_supervisor::role_supervisor(caf::actor_config& config, node_ptr node, group
       report_(shared_node(), group_) {
   set_stop_handler([this] { on_stop(); });
 }
+
+// -- Handlers
 
 caf::behavior role_supervisor::make_behavior() {
   register_as(group_->supervisor_key);
@@ -182,6 +201,8 @@ void role_supervisor::on_exit() {
   report_.withdraw();
 }
 
+// -- Following the conditions, the cluster view and the granter
+
 /// Sets the conditions with which the node starts, and subscribes to the events of its interface.
 void role_supervisor::start_watching_conditions() {
   conditions_.witness = group_->witness;
@@ -189,7 +210,8 @@ void role_supervisor::start_watching_conditions() {
   conditions_.health_error = group_->pending_checks;
   conditions_.checks_pending = !group_->pending_checks.empty();
   if (!group_->selector_name.empty())
-    conditions_.selection = {false, group_->selector_name + " is not known yet"};
+    conditions_.selection = {.selected = false,
+                             .reason = group_->selector_name + " is not known yet"};
 
   // A witness has no addresses, and so no interface.
   if (group_->vip) {
@@ -249,6 +271,8 @@ void role_supervisor::probe_disk() {
   granter_->persist();
   after(group_->timing.disk_probe_interval, [this] { probe_disk(); });
 }
+
+// -- Loading the lease file
 
 void role_supervisor::load_lease_file() {
   run_on_lane(
@@ -320,6 +344,8 @@ void role_supervisor::on_lease_file_unreadable(const failure& error) {
     after(group_->timing.lease, [this] { load_lease_file(); });
 }
 
+// -- Starting roles
+
 /// Starts the granter with the stored `record`, and then the first role.
 void role_supervisor::start_with(const lease_record& record) {
   granter_.emplace(*this, group_, record, [this] { follow_granter(); });
@@ -333,23 +359,14 @@ void role_supervisor::start_with(const lease_record& record) {
   conditions_.maintenance = pending_maintenance_.value_or(record.maintenance);
   granter_->set_maintenance(conditions_.maintenance);
 
-  // Create the state that each role passes on to the next.
-  auto view = std::make_unique<group_tracker>();
-  view->highest_epoch = record.grant.epoch;
-  view->damper = rules::flap_damper{group_->timing.flap_max, group_->timing.flap_window};
-  view->backoff = rules::give_way_backoff{group_->timing.give_way_backoff};
-  view->nonce = node().ports.random->next() | 1;  // 0 stands for a peer that was never heard.
-  view->started_at = now();
-  if (group_->timing.startup_listen > duration{0}) view->connected_at = now();
-  view->has_met_group = !group_->fence;
-
   // Choose the first role. Every node is excluded until it has the cluster view, so an exclusion is
   // not worth giving as the reason.
+  auto view = make_first_tracker(*group_, record, node().ports.random->next(), now());
   const auto cause = conditions_.ineligibility();
-  start_role({cause ? role::ineligible : role::passive,
-              cause && conditions_.exclusion.empty() ? cause.reason : "the node started",
-              {},
-              std::make_shared<std::unique_ptr<group_tracker>>(std::move(view))});
+  const auto first_role = cause ? role::ineligible : role::passive;
+  const bool is_cause_notable = cause && conditions_.exclusion.empty();
+  start_role({first_role, is_cause_notable ? cause.reason : "the node started",
+              /*handoff=*/{}, std::make_shared<std::unique_ptr<group_tracker>>(std::move(view))});
 }
 
 caf::actor role_supervisor::spawn_role(role_ended previous) {
@@ -416,6 +433,8 @@ void role_supervisor::update_conditions(const std::function<void(node_conditions
        role_changed{group_->name, role::ineligible, epoch_, cause.reason, cause.kind});
 }
 
+// -- Reporting the status
+
 /// Records the active node and the liveness of the sender for status reports.
 void role_supervisor::track_heartbeat(const frame& f) {
   const auto from = f.head().from.node;
@@ -444,16 +463,20 @@ void role_supervisor::track_heartbeat(const frame& f) {
     active_node_ = {};
   }
 
-  // Publish the peer's liveness, if the owner of the group has given it a table for that.
-  if (!group_->node_table) return;
+  if (group_->node_table) publish_liveness(from, timeout, heartbeat.getLeaving());
+}
+
+/// Records a heartbeat in the node table, which the owner of the group may have given it. The peer
+/// `from` is suspected after a silence of `timeout`, or at once if it is leaving.
+void role_supervisor::publish_liveness(node_id from, duration timeout, bool is_leaving) {
   peer_timeouts_[from] = timeout;
   auto& status = nodes_[from];
-  const bool was_alive = status.state == node_state::alive && !heartbeat.getLeaving();
+  const bool stays_alive = status.state == node_state::alive && !is_leaving;
   status.node = from;
   status.name = node().name_of(from);
-  status.state = heartbeat.getLeaving() ? node_state::suspected : node_state::alive;
+  status.state = is_leaving ? node_state::suspected : node_state::alive;
   status.last_contact = now();
-  if (was_alive)
+  if (stays_alive)
     group_->node_table->record_contact(from, now());
   else
     group_->node_table->put(status);

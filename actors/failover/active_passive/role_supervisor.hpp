@@ -72,6 +72,7 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   void on_address_event(const vip_event& event);
   void update_conditions(const std::function<void(node_conditions&)>& update);
   void track_heartbeat(const frame& f);
+  void publish_liveness(node_id from, duration timeout, bool is_leaving);
   void check_node_liveness();
   obstacle current_obstacle() const;
   vote_state update_vote(node_id active);

@@ -3,7 +3,13 @@
 //
 // A role ends in two steps. transition_to() marks it as *ending*, after which it handles no more
 // messages. finish_when_idle() hands the store to the supervisor once all disk writes have
-// completed.
+// completed:
+//
+// | phase | is_ending() | `transition_` | a frame that arrives |
+// |---|---|---|---|
+// | running | false | empty | is handled |
+// | waiting for the disk | true | names the next role | goes to on_late_message() |
+// | ended | true | empty | is dropped |
 //
 // Terms:
 // - The *assignment* is the cluster view's list of the group's replicas. A *move* changes that
@@ -56,7 +62,7 @@ group_configuration initial_configuration(const node_context& node, const group&
     for (const auto each : rules::initial_replicas(spec.assignment_or_all_nodes())) add(each);
   else
     for (const auto& each : recovery.initial_members) add(each.node);
-  return {{}, std::move(members)};
+  return {/*index=*/log_index{}, std::move(members)};
 }
 
 /// Returns true if `type` is a message type that the members of a Raft group exchange.
@@ -139,8 +145,10 @@ caf::behavior role_base::serve_role(dispatch_table table, role_hooks hooks) {
                   if (hook && !is_ending()) hook();
                 },
                 [this, on_stop = std::move(hooks.on_stop)](stop_request) {
-                  if (on_stop) return on_stop();
-                  transition_to(role::follower, "the node is shutting down");
+                  if (on_stop)
+                    on_stop();
+                  else
+                    transition_to(role::follower, "the node is shutting down");
                 }},
                [this](const frame& f) {
                  if (!is_group_message(f.type())) report_dropped(node(), f, "unknown_type");
@@ -161,17 +169,20 @@ void role_base::send_status(const role_hooks& hooks, const understudy::sender& t
 
 void role_base::on_view_changed() {
   if (role_ != role::frozen && must_freeze(*group_, *store_))
-    return transition_to(role::frozen, "an operator recovers the group");
-  maintain_state();
+    transition_to(role::frozen, "an operator recovers the group");
+  else
+    maintain_state();
 }
 
 void role_base::run_export_step(const export_snapshot& request) {
   const bool has_all_records = store_->recovery.counts_for_quorum() && !store_->recovery.witness;
   // A removed replica starts no export, but finishes the export that has begun before the removal.
-  if (has_all_records && (!is_retired() || store_->feed->is_exporting()))
-    return request.completion->finish(request.step(*store_->feed, {store_->applied}));
-  request.completion->finish(
-      failure{errc::unreachable, "the replica has no complete copy of the records"});
+  const bool may_export = has_all_records && (!is_retired() || store_->feed->is_exporting());
+  if (may_export)
+    request.completion->finish(request.step(*store_->feed, {store_->applied}));
+  else
+    request.completion->finish(
+        failure{errc::unreachable, "the replica has no complete copy of the records"});
 }
 
 // -- The end of a role
@@ -181,7 +192,7 @@ void role_base::transition_to(role next, std::string reason, frame pending, bool
   begin_ending();
 
   // Collect the frames that the next role must handle.
-  transition_ = role_ended{next, std::move(reason), transfer, {}, nullptr};
+  transition_ = role_ended{next, std::move(reason), transfer, /*pending=*/{}, /*store=*/nullptr};
   if (!pending.empty()) transition_->pending.push_back(std::move(pending));
   drain_pending(transition_->pending);
 
@@ -254,9 +265,12 @@ bool role_base::has_granted_lease() const {
 }
 
 duration role_base::election_timeout() {
+  // Draw a time between the minimum and twice that, so that two candidates rarely start together.
   const auto min = static_cast<std::uint64_t>(duration{node().timing.election_timeout_min}.count());
   const duration base_timeout{
       static_cast<duration::rep>(node().ports.random->between(min, 2 * min))};
+
+  // Wait longer after each failed election, and on a disk that is slow to store a vote.
   return rules::election_backoff(epoch(), store_->last_leader_epoch) * base_timeout +
          vote_latency_factor * store_->vote_sync_latency;
 }
@@ -293,7 +307,8 @@ void role_base::announce_leader(node_id leader, std::string reason) {
 
 void role_base::attach_log(std::function<void()> on_durable) {
   if (!store_->backlog) store_->backlog = std::make_unique<log_backlog>(node());
-  // Durable entries leave the backlog before the role reacts, so that the role sees the free room.
+  // Durable entries leave the backlog before the role reacts, so that the role sees the freed
+  // memory.
   const auto release_and_notify = [store = &*store_,
                                    on_durable = std::move(on_durable)](log_index durable) {
     store->backlog->release(durable, store->log->last_index());
@@ -332,10 +347,10 @@ void role_base::publish_size() {
 
   // Records in memory reach the disk only as a snapshot.
   const std::uint64_t snapshot_bytes = snapshot == nullptr ? 0 : snapshot->bytes;
-  const std::uint64_t stored = is_in_memory ? snapshot_bytes : records.bytes();
-  node().disk_space->set_replica_size(group_->replica, records.bytes(),
-                                      is_in_memory ? records.size() : 0,
-                                      stored + log().disk_bytes());
+  const std::uint64_t record_disk_bytes = is_in_memory ? snapshot_bytes : records.bytes();
+  const auto records_in_memory = is_in_memory ? records.size() : 0;
+  node().disk_space->set_replica_size(group_->replica, records.bytes(), records_in_memory,
+                                      record_disk_bytes + log().disk_bytes());
 }
 
 std::int64_t role_base::group_time_ms() {
@@ -472,8 +487,19 @@ void role_base::fill_status(message::ServiceStatus::Builder status, const replic
   if (!facts.leaderless_for) status.setLeader(name_of(leader_));
   fill_members(status);
 
-  // Why the replica is not healthy. The first reason that is set wins, except that the marker of a
-  // backup or a restore replaces any other.
+  fill_health(status, facts);
+
+  // How far the replica has come.
+  status.setCommitIndex(store_->commit.value);
+  status.setAppliedIndex(store_->applied.value);
+  status.setRecords(store_->state->size());
+  if (store_->snapshots && store_->snapshots->newest() != nullptr)
+    status.setSnapshotIndex(store_->snapshots->newest()->id.index.value);
+}
+
+/// Says why the replica is not healthy. The first reason that is set wins, except that the marker
+/// of a backup or a restore replaces any other. Call after the role has been set.
+void role_base::fill_health(message::ServiceStatus::Builder status, const replica_facts& facts) {
   status.setCaughtUp(facts.is_caught_up && !facts.has_lost_data);
   if (!status.getCaughtUp() && !status.hasReason() && !leader_.is_none())
     status.setReason(catching_up_text(node().name, name_of(leader_), store_->applied.value,
@@ -485,18 +511,11 @@ void role_base::fill_status(message::ServiceStatus::Builder status, const replic
     status.setCannotCommit(true);
     if (!status.hasReason()) status.setReason("the leader " + name_of(leader_) + " cannot commit");
   }
-  status.setElecting(facts.leaderless_for && *facts.leaderless_for < grace);
+  status.setElecting(facts.leaderless_for && *facts.leaderless_for < election_grace(node().timing));
   status.setLastEpoch(log().last_epoch().value);
   status.setIncomplete(log().last_index() < store_->consistent_index);
   if (const auto* reason = marker_reason(store_->state->get(restore_marker_key)))
     status.setReason(reason);
-
-  // How far the replica has come.
-  status.setCommitIndex(store_->commit.value);
-  status.setAppliedIndex(store_->applied.value);
-  status.setRecords(store_->state->size());
-  if (store_->snapshots && store_->snapshots->newest() != nullptr)
-    status.setSnapshotIndex(store_->snapshots->newest()->id.index.value);
 }
 
 void role_base::fill_members(message::ServiceStatus::Builder status) const {
@@ -537,13 +556,13 @@ inspected_replica role_base::view() const {
 }
 
 std::optional<std::uint64_t> role_base::entry_digest(log_index index) const {
-  const auto found = store_->log->read_cached(index, 1);
+  const auto found = store_->log->read_cached(index, /*bytes_max=*/1);
   if (found.empty() || store_->recovery.witness) return std::nullopt;
   return key_hash(*found.front().bytes) + found.front().epoch.value;
 }
 
 std::optional<std::int64_t> role_base::entry_time_ms(log_index index) const {
-  const auto found = store_->log->read_cached(index, 1);
+  const auto found = store_->log->read_cached(index, /*bytes_max=*/1);
   if (found.empty()) return std::nullopt;
   return created_ms_of(found.front());
 }

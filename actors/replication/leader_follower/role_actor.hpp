@@ -163,6 +163,7 @@ class role_base : public supervised_role, public inspectable {
   bool is_stranded_request(const frame& f) const;
   replica_facts collect_facts() const;
   void fill_status(message::ServiceStatus::Builder status, const replica_facts& facts);
+  void fill_health(message::ServiceStatus::Builder status, const replica_facts& facts);
   /// Returns true if a move is adding this replica, which is not a voter yet.
   bool is_joining() const;
   raft::membership current_membership() const;

@@ -10,7 +10,9 @@
 //
 // stored() is non-null with a disk-based engine. Its *regular* snapshots only refer to the engine's
 // files, so a follower needs a *sendable* one, which contains the records (start_full()). The disk
-// is *tight* if it is full, or is down to its reserve.
+// is *tight* if it is full, or is down to its reserve. A snapshot is *pinned* while it is being
+// sent. A snapshot of records in memory is *fuzzy*: entries are applied during its scan, so it is
+// consistent only once the log has been replayed up to its *consistent index*.
 #include "actors/replication/leader_follower/snapshots/snapshot_manager.hpp"
 
 #include "actors/replication/leader_follower/snapshots/snapshot_blocks.hpp"
@@ -53,6 +55,8 @@ status remove_abandoned(const log_files& files, const std::string& except) {
 }
 
 }  // namespace
+
+// -- Writing chunks on the executor
 
 /// The state shared with the executor work item that writes a snapshot: the next chunk and the
 /// result of the write.
@@ -107,6 +111,8 @@ struct snapshot_manager::chunk_writer {
     return done{};
   }
 };
+
+// -- Setup and queries
 
 snapshot_manager::snapshot_manager(const ports& node_ports, std::shared_ptr<log_files> files,
                                    std::vector<snapshot_info> found)
@@ -188,6 +194,8 @@ bool snapshot_manager::is_redundant(const snapshot_info& info) const {
          !is_requested();
 }
 
+// -- Deciding when a snapshot is due
+
 /// Returns the size of the records and the idempotency keys.
 std::uint64_t snapshot_manager::data_bytes() const {
   return store_->state->bytes() + store_->sessions.saved_key_bytes();
@@ -234,7 +242,8 @@ bool snapshot_manager::is_due(bool has_turn) const {
     bytes_min = stored() == nullptr ? last->bytes : store_->sessions.saved_key_bytes();
   const auto bytes = std::max(limits_.snapshot_bytes, bytes_min);
   // A replica that does not have the turn waits for half as much again.
-  return store_->bytes_since_snapshot >= bytes + (has_turn ? 0 : bytes / 2);
+  const auto extra_bytes = has_turn ? 0 : bytes / 2;
+  return store_->bytes_since_snapshot >= bytes + extra_bytes;
 }
 
 /// Returns true if the disk is tight, and a snapshot would free more space than it occupies.
@@ -244,7 +253,8 @@ bool snapshot_manager::would_free_space() const {
 
   // The margin covers the encoding, and keeps a tiny gain from causing a snapshot.
   const auto data = data_bytes();
-  const auto with_margin = data + data / 32;
+  constexpr std::uint64_t margin_divisor = 32;  // About 3%.
+  const auto with_margin = data + data / margin_divisor;
   const auto sealed = store_->log->sealed_bytes();
 
   // The snapshot of a disk-based engine holds no records. It frees the finished segments of the
@@ -254,7 +264,8 @@ bool snapshot_manager::would_free_space() const {
 
   // A snapshot with records must be clearly smaller than the segments and the snapshot that it
   // replaces.
-  return with_margin + limits_.log.segment_bytes / 4 < sealed + newest_data_bytes_;
+  const auto gain_min = limits_.log.segment_bytes / 4;
+  return with_margin + gain_min < sealed + newest_data_bytes_;
 }
 
 void snapshot_manager::advance() {
@@ -279,6 +290,8 @@ void snapshot_manager::advance() {
   else if (is_due(has_turn_) && reserve_space(/*has_records=*/stored() == nullptr))
     start_periodic();
 }
+
+// -- Taking a snapshot
 
 /// Starts a snapshot of the applied state, and fills its first chunk.
 void snapshot_manager::prepare(store_name records) {
@@ -318,7 +331,8 @@ void snapshot_manager::start_periodic() {
   newest_data_bytes_ = data_bytes();
   if (on_disk == nullptr) {
     phase_ = phase::scanning;
-    return write_chunk();
+    write_chunk();
+    return;
   }
 
   // The file will refer to the engine's files, so these must contain the snapshot's index first.
@@ -330,7 +344,7 @@ void snapshot_manager::start_periodic() {
 /// Starts a full snapshot of a disk-based state. The executor work items read the records through a
 /// point-in-time cursor.
 void snapshot_manager::start_full() {
-  prepare({});
+  prepare(store_name{});  // No name, because the snapshot refers to none of the engine's files.
   writer_->cursor = stored()->open_cursor();
   writer_->info = current_;
   writer_->bytes_max = limits_.snapshot_chunk_bytes;
@@ -343,10 +357,11 @@ void snapshot_manager::await_state_flush() {
   (void)store_->state->prepare_apply(store_->log->synced_index());
   const auto written = stored()->flushed_index();
   if (!written) return abort(written.error());
-  if (*written < current_.id.index)
-    return ports_.clock->after(flush_poll_interval, owner_, owner_task([](snapshot_manager& self) {
-                                 self.await_state_flush();
-                               }));
+  if (*written < current_.id.index) {
+    ports_.clock->after(flush_poll_interval, owner_,
+                        owner_task([](snapshot_manager& self) { self.await_state_flush(); }));
+    return;
+  }
   phase_ = phase::scanning;
   write_chunk();
 }
@@ -389,7 +404,8 @@ void snapshot_manager::on_chunk_written() {
     current_.bytes = writer_->offset;
     current_.records = writer_->records;
     phase_ = phase::awaiting_log_sync;
-    return advance();
+    advance();
+    return;
   }
 
   // Pause for the rest of the time that this chunk may take at the configured rate.
@@ -452,17 +468,21 @@ void snapshot_manager::abort(failure error) {
 
   // Try again after a delay, however little the log has grown by then.
   store_->bytes_since_snapshot = force_snapshot_bytes;
-  const bool full = error.code == errc::disk_full;
-  not_before_ = ports_.clock->now() + (full ? retry_when_full_after : retry_after);
-  if (!full) return;
+  const bool is_disk_full = error.code == errc::disk_full;
+  not_before_ = ports_.clock->now() + (is_disk_full ? retry_when_full_after : retry_after);
+  if (!is_disk_full) return;
+
   // Delete the partial snapshot to free disk space.
   ports_.executor->run(
       lane::bulk,
       [files = files_] {
-        (void)files->allocation_mutex.enter([&] { return remove_abandoned(*files, {}); });
+        (void)files->allocation_mutex.enter(
+            [&] { return remove_abandoned(*files, /*except=*/{}); });
       },
       owner_, task{});
 }
+
+// -- Keeping and deleting snapshots
 
 void snapshot_manager::add(snapshot_info installed) {
   installed.installed = true;
@@ -524,7 +544,7 @@ void snapshot_manager::compact() {
 
   // The entries after `held_after_` are needed by a lagging follower. Compact up to there with the
   // usual retention, and beyond it with the larger allowance. A tight disk keeps nothing extra.
-  auto retention = is_disk_tight() ? log_retention{0, {}} : limits_.retention;
+  auto retention = is_disk_tight() ? log_retention{.bytes = 0, .age = {}} : limits_.retention;
   if (held_after_ < up_to && held_bytes_max_ > retention.bytes && !is_disk_tight()) {
     store_->log->compact(held_after_, retention);
     retention.bytes = held_bytes_max_;
@@ -535,9 +555,11 @@ void snapshot_manager::compact() {
   const auto first = store_->log->first_index();
   std::vector<std::string> obsolete;
   for (std::size_t i = retained_.size() - 1; i > 0; --i) {
-    const bool log_reaches = i == 1 && !is_disk_tight() && retained_[i].id.index.next() >= first;
-    const bool retain = log_reaches || (is_requested() && &retained_[i] == newest_sendable());
-    if (pinned_.contains(retained_[i].id) || (retain && !is_redundant(retained_[i]))) continue;
+    // The second newest snapshot is the fallback if the newest is damaged, but only with its log.
+    const bool is_fallback = i == 1 && !is_disk_tight() && retained_[i].id.index.next() >= first;
+    const bool is_awaited = is_requested() && &retained_[i] == newest_sendable();
+    const bool is_useful = (is_fallback || is_awaited) && !is_redundant(retained_[i]);
+    if (is_useful || pinned_.contains(retained_[i].id)) continue;
     obsolete.push_back(path_of(*files_, retained_[i]));
     retained_.erase(retained_.begin() + static_cast<std::ptrdiff_t>(i));
   }

@@ -15,6 +15,14 @@
 // - A *wave* is a set of upcoming requests of one partition, whose handlers run in parallel and
 //   ahead of their turn (entities::speculation).
 // - An *outside* client is connected from outside the cluster, so its timeout is unknown.
+//
+// A run that has not been executed is in one of three queues:
+//
+// | queue | holds | emptied by |
+// |---|---|---|
+// | `waiting_` | runs that will be executed | run_turn(), or sweep() once they are overdue |
+// | `delayed_` | refused runs whose rejection is held back | sweep(), into `refused_` |
+// | `refused_` | runs that only need their rejection | run_turn(), before any other run |
 #include "actors/replication/replica/scheduling/request_scheduler.hpp"
 
 #include "actors/replication/replica/requests/transfer_time.hpp"
@@ -41,6 +49,8 @@ constexpr duration scheduler_sweep_interval = 50ms;
 /// How long the retries of a slow batch are still dropped after the batch has finished. Such a
 /// retry has crossed the replies on their way to the client.
 constexpr duration crossing_retry_window = 100ms;
+/// The pause with which post_turn() continues the current turn, instead of starting a new one.
+constexpr duration same_turn{0};
 /// Batches up to this size may use a reserve beyond the bound on the bytes.
 constexpr std::size_t small_batch_bytes_max = 4u << 10;
 
@@ -144,8 +154,11 @@ duration age_of_batch(const node_context& node, message::SubmitBatch::Reader hea
   constexpr std::int64_t offset_ms_max = 500;
 
   // The milliseconds are the upper 48 bits of the timestamp.
-  const auto sent_ms = static_cast<std::int64_t>(header.getFirstSentAt() >> 16);
+  constexpr int counter_bits = 16;
+  const auto sent_ms = static_cast<std::int64_t>(header.getFirstSentAt() >> counter_bits);
   if (sent_ms == 0 || node.ports.clock->wall_ms() - sent_ms < negligible_ms) return {};
+
+  // The age is the difference of two nodes' clocks, so both must be close to the cluster's time.
   if (std::abs(node.clock_offset_ms(origin)) > offset_ms_max ||
       std::abs(node.clock_offset_ms(node.id)) > offset_ms_max)
     return {};
@@ -163,16 +176,19 @@ bool is_same_run(message::Request::Reader first, message::Request::Reader next) 
          first.getLane() == next.getLane() && first.getCaller() == next.getCaller();
 }
 
+/// Returns the place in the fair queue in which `request` waits.
 subflow_id subflow_of(const scheduled_batch& batch, message::Request::Reader request) {
   const auto client = batch.client.node.value ^ batch.client.actor.value;
   if (request.getType() == capnp::typeId<message::OutboxRequest>())
-    return {background_user, request.getFlow(), client ^ request.getLane()};
+    return {
+        .user = background_user, .flow = request.getFlow(), .subflow = client ^ request.getLane()};
+
   // A request may name its subflow in the field `lane`. An actor's calls name none, and get one
   // subflow for each partition. If partitions shared a subflow, a wave would need requests from the
   // middle of it. The shift keeps these ids apart from the named ones, which have 16 bits.
   const auto subflow_of_partition = batch.encoded.head().to.value << 16;
   const auto subflow = request.getLane() != 0 ? request.getLane() : subflow_of_partition;
-  return {request.getUser(), request.getFlow(), client ^ subflow};
+  return {.user = request.getUser(), .flow = request.getFlow(), .subflow = client ^ subflow};
 }
 
 fair_queue::run_predicate belongs_to(const request_queue& owner) {
@@ -207,7 +223,8 @@ void request_scheduler::submit(request_queue& owner, const frame& encoded, const
 
   // The fast path: execute at once. Nothing needs to be remembered if the replica has dropped the
   // batch, or has finished it quickly.
-  scheduled_batch batch{&owner, encoded, client, std::move(execute)};
+  scheduled_batch batch{
+      .owner = &owner, .encoded = encoded, .client = client, .execute = std::move(execute)};
   batch.arrived_at = now;
   batch.deadline = deadline_of(node, batch, header, now);
   unsigned position = 0;
@@ -252,7 +269,7 @@ void request_scheduler::submit(request_queue& owner, single_request request) {
   const bool fits = !is_outside || has_room(node, request.bytes);
   queued->bytes = request.bytes;
   memory_.add(queued->bytes);
-  admit(request.subflow, {queued, /*begin=*/0, /*end=*/1}, is_outside, fits, now);
+  admit(request.subflow, {.batch = queued, .begin = 0, .end = 1}, is_outside, fits, now);
   schedule_turn();
 }
 
@@ -309,18 +326,24 @@ void request_scheduler::enqueue(const std::shared_ptr<scheduled_batch>& batch,
   memory_.add(batch->bytes);
   batch->waiting_count = requests.size() - position;
   batch->updated_at = now;
-  if (batch->waiting_count == 0) return release(*batch, /*count=*/0, now);
+  if (batch->waiting_count == 0) {
+    release(*batch, /*count=*/0, now);
+    return;
+  }
 
   // Split the requests into runs, each of which waits in one place.
   while (position < requests.size()) {
     const auto first = requests[position];
-    request_run run{batch, position, position + 1, first.getCaller()};
+    request_run run{
+        .batch = batch, .begin = position, .end = position + 1, .caller = first.getCaller()};
     while (run.end < requests.size() && is_same_run(first, requests[run.end])) ++run.end;
     position = run.end;
-    admit(subflow_of(*batch, first), std::move(run), first.getCaller() != 0, fits, now);
+    const bool is_outside = first.getCaller() != 0;
+    admit(subflow_of(*batch, first), std::move(run), is_outside, fits, now);
   }
 }
 
+/// Returns true if the waiting requests have memory left for a batch of `bytes`.
 bool request_scheduler::has_room(const node_context& node, std::size_t bytes) const {
   const auto reserve = bytes <= small_batch_bytes_max ? memory_.bound() / 4 : 0;
   // A node without a memory limit, such as that of the metadata group, gets twice the bound. That
@@ -354,7 +377,8 @@ void request_scheduler::admit(subflow_id subflow, request_run run, bool is_outsi
 
 void request_scheduler::refuse(request_run run, const rejection& reason) {
   run.refusal = &reason;
-  refused_.push({}, std::move(run), {});
+  // Rejections need no fairness, so they share one subflow, and their time of arrival is unused.
+  refused_.push(subflow_id{}, std::move(run), time_point{});
 }
 
 // -- Turns
@@ -373,14 +397,13 @@ void request_scheduler::schedule_turn() {
     next = &delayed_.front();
   if (next == nullptr) return;
 
-  // Wait for at least one tick of the clock, because post_turn() takes a pause of 0 to mean that
-  // the current turn continues.
+  // Wait for at least one tick of the clock, because a pause of 0 is `same_turn`.
   pause_ = debt_ / handler_time_per_pause;
   post_turn(*next->batch->owner, std::max(pause_, duration{1}));
 }
 
-/// Continues in the actor of `owner`: with a new turn after a pause, or with the current turn if
-/// `pause` is 0.
+/// Continues in the actor of `owner`: with a new turn after `pause`, or with the current turn if
+/// `pause` is `same_turn`.
 void request_scheduler::post_turn(request_queue& owner, duration pause) {
   turn_owner_ = &owner;
   ++turn_number_;
@@ -389,7 +412,7 @@ void request_scheduler::post_turn(request_queue& owner, duration pause) {
   owner.actor_->after(pause, [this, number = turn_number_, pause] {
     if (number != turn_number_) return;
     // After a pause, a new turn begins with a full slice.
-    if (pause > 0ns) {
+    if (pause > same_turn) {
       has_served_clients_ = false;
       debt_ = {};
       waiting_.end_turn();
@@ -414,14 +437,18 @@ void request_scheduler::run_turn(request_queue& owner) {
     // Rejections go first, because they are cheap. A request runs only in the actor that owns it.
     auto& source = refused_.empty() ? waiting_ : refused_;
     auto& next_owner = *source.front().batch->owner;
-    if (&next_owner != &owner) return post_turn(next_owner, 0ns);
+    if (&next_owner != &owner) {
+      post_turn(next_owner, same_turn);
+      return;
+    }
 
     // Background handlers may be slow, and would delay the commits of the client requests that have
     // just run. So insert one more pause before them, in which those commits can proceed.
     const bool is_background = source.front_user() == background_user;
     if (is_background && has_served_clients_ && pause_ > 0ns) {
-      const auto pause = std::exchange(pause_, 0ns);
-      return post_turn(owner, pause);
+      post_turn(owner, pause_);
+      pause_ = 0ns;  // Repeat each pause only once.
+      return;
     }
 
     if (!is_background && &source == &waiting_) has_served_clients_ = true;
@@ -498,6 +525,7 @@ void request_scheduler::charge(const node_context& node, time_point started_at) 
 /// Releases the delayed rejections, refuses overdue requests, notifies the clients that still wait,
 /// and forgets finished batches.
 void request_scheduler::sweep(const node_context& node, time_point now) {
+  // The delayed rejections protect the waiting requests, so they need not wait if there are none.
   const bool is_due = now >= next_sweep_at_;
   if (is_due || waiting_.empty()) {
     auto delayed = std::exchange(delayed_, {});
@@ -544,9 +572,11 @@ void request_scheduler::notify_clients(const node_context& node, duration interv
       notice.setSession(to.session);
       notice.setWaiting(kj::arrayPtr(each.second.data(), each.second.size()));
     };
-    const envelope head{0, {node.id, to.replica}, to.client.actor, {}, /*overtakes=*/true};
+    const envelope head{
+        .from = {node.id, to.replica}, .to = to.client.actor, .epoch = {}, .may_overtake = true};
+    constexpr std::size_t fixed_words = 24;  // Each sequence number takes one more word.
     (void)node.send(to.client.node,
-                    make_frame<message::ReplyBatch>(head, fill, 24 + each.second.size()));
+                    make_frame<message::ReplyBatch>(head, fill, fixed_words + each.second.size()));
   }
 }
 
@@ -567,14 +597,14 @@ void request_scheduler::flush(request_queue& owner) {
     return std::pair{run.batch->number, run.begin};
   });
   fair_queue in_order;
-  for (auto& run : runs) in_order.push({}, std::move(run), {});
+  for (auto& run : runs) in_order.push(subflow_id{}, std::move(run), time_point{});
   const entities::speculation turn{*owner.actor_->node().entity_host, time_point::max(), [] {}};
   while (!in_order.empty()) run_slice(in_order, turn);
 }
 
 void request_scheduler::remove(request_queue& owner) {
   for (const auto& run : extract_if(belongs_to(owner)))
-    release(*run.batch, run.end - run.begin, {});
+    release(*run.batch, run.end - run.begin, time_point{});
 
   // A slice that has thrown leaves requests that were taken but never released.
   std::erase_if(batches_, [&](const auto& each) {

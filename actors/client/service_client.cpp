@@ -3,13 +3,24 @@
 // leader cause further attempts, until the deadline.
 //
 // Most of the special cases serve one promise: a request is reported as rejected only if it will
-// never be executed. An attempt is *in doubt* from its sending until a replica says that it has not
-// executed it. A rejection is *conclusive* if no other attempt is in doubt, and *final* if the
-// replica itself vouches for all attempts.
+// never be executed. An attempt is *in doubt* from its sending until the replica on this node
+// redirects it. A rejection is *conclusive* if no other attempt is in doubt, or if the batch only
+// reads. It is *final* if the replica has recorded it, and so will execute no other attempt.
 //
 // With one leader, a retry is *pinned* to the epoch of the known leader, so that no other leader
 // executes it (attempt_history.hpp). With several writers, the client has a *routing* instead of a
 // leader, and each write names its *executor*, the only replica that may run it.
+//
+// submit() gives each batch one of four kinds:
+//
+//   kind                             read_only  needs_session  read_only_by_level
+//   may write                        no         yes            no
+//   marked as a read, strong level   yes        yes            no
+//   marked as a read, weak level     yes        no             no
+//   not marked, but weak level       yes        no             yes
+//
+// A read level is *weak* if it allows no writes. That holds only with one leader, so
+// on_routing_changed() turns the last kind into the first if the service has several writers.
 #include "actors/client/service_client.hpp"
 
 #include "actors/client/batch_encoding.hpp"
@@ -74,8 +85,8 @@ void report_outcome(const node_context& node, const std::string& group, const pe
   // Any answer to a write, even a rejection, shows that the group serves.
   if (!is_silent && !batch.read_only) node.observed->failures.record_response(group);
 
-  // Only silence and a lack of room count as failures here. The status has separate findings for
-  // other causes, such as a restore, and for the metadata group.
+  // Only silence and a lack of memory, disk or queue space count as failures here, and only
+  // for the group of a service.
   if (!(is_silent || lacks_room) || group == metadata_group_name) return;
   const auto now = node.ports.clock->now();
   node.observed->failures.record_failure(group, result.text, lacks_room, now);
@@ -183,8 +194,8 @@ request_sequence service_client::submit(
     return reject_all(message::Reason::OVERLOADED, "too many requests wait for an outcome");
   }
 
-  // Only a batch that may write needs a session, which deduplicates its retries. With one leader, a
-  // weak read level forbids writes. With several writers, only the option `read_only` does.
+  // Choose the kind of the batch; see the table at the top. A session deduplicates its retries.
+  // With several writers, an unmarked batch may write at any read level.
   pending_batch batch{first, count};
   batch.withdrawal_count = channel_.node().access.users->withdrawal_count();
   batch.needs_session =
@@ -249,7 +260,7 @@ errc service_client::transmit(pending_batch& batch) {
 /// A multi-writer write keeps its replica while an attempt is in doubt. A read names no replica.
 write_route service_client::choose_route(const pending_batch& batch, std::size_t bytes) const {
   if (batch.read_only) return {};
-  if (batch.attempts.any_in_doubt()) return {batch.route.executor};
+  if (batch.attempts.any_in_doubt()) return {.executor = batch.route.executor};
   return coordinator_.choose_route(bytes);
 }
 
@@ -393,7 +404,8 @@ void service_client::release_acknowledged() {
   };
   for (const auto& each : coordinator_.take_acknowledged(is_pending)) {
     opened_frame opened{each};
-    on_replies(opened.body<message::ReplyBatch>(), {each.head().from.node, {}, {}});
+    on_replies(opened.body<message::ReplyBatch>(),
+               {each.head().from.node, /*actor=*/{}, /*epoch=*/{}});
   }
 }
 
@@ -403,8 +415,8 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
   pending_batch* expired = nullptr;
   std::size_t final_expiries = 0;
   for (auto reply : replies.getReplies()) {
-    // A replica that refuses a request for lack of room is overloaded, but alive. Record that even
-    // if the reply is ignored below.
+    // A replica that refuses to admit a request is overloaded, but alive. Record that even if
+    // the reply is ignored below.
     if (is_admission_refusal(reply.getReason()))
       channel_.node().observed->failures.record_response(group_);
 
@@ -445,7 +457,8 @@ void service_client::on_replies(message::ReplyBatch::Reader replies, const sende
   // If the expiries are final, the replica may have executed other requests of the batch before the
   // session expired. Wait for their replies, or the new session would execute them again.
   if (expired != nullptr && (final_expiries == 0 || final_expiries == expired->pending_count()))
-    on_session_expired(*expired, final_expiries > 0 || rejection_is_conclusive(*expired));
+    on_session_expired(*expired,
+                       /*conclusive=*/final_expiries > 0 || rejection_is_conclusive(*expired));
   batches_.drop_completed();
 }
 

@@ -16,6 +16,14 @@
 // - The *summary* is the record with the entity's flow, its tables and its count of open requests.
 //   The names of the entity's other records begin with owner(), its type and key.
 // - A *procedure* is stored background work, for changes that exceed one log entry.
+//
+// Three fields say what a staged_message is, and two flags say whether it still leaves:
+// - A timer has no receiver class, an effect has `is_for_effect`, and a fan-out has a `table` other
+//   than 0. Anything else is a message to one entity.
+// - `is_dropped` means that it vanishes: a timer that was cancelled or set again, or work that the
+//   flow has refused in claim().
+// - `is_cancelled` means that it does not leave either, but that a sender who awaits its answer
+//   gets one, which reports the cancellation.
 #include "runtime/entity/entity_transaction.hpp"
 
 #include "runtime/core/records/erased_text_check.hpp"
@@ -36,6 +44,8 @@ namespace {
 
 /// The size of the first segment of a staged message. Most messages are small.
 constexpr unsigned staged_segment_words = 32;
+/// For estimates of size: how often the name and the value of one record may repeat a key.
+constexpr std::size_t key_copies_per_record = 3;
 
 void check_send_name(std::string_view name) {
   if (name.size() > detail::entity_key_bytes_max || name.find('\0') != name.npos)
@@ -120,7 +130,7 @@ message::EntitySummary::Reader entity_transaction::summary() {
 /// Counts a change of `bytes` against the handler's budget, with an estimate for the names and
 /// addresses of its records. Throws if the budget is exhausted.
 void entity_transaction::charge_change(std::size_t bytes) {
-  bytes += message_overhead_bytes + 3 * run_.key.size();
+  bytes += message_overhead_bytes + key_copies_per_record * run_.key.size();
   request_budget::current()->charge_change(bytes);
   other_bytes_ += bytes;
 }
@@ -230,6 +240,8 @@ void entity_transaction::log(std::string_view text) {
 
 // -- Cancellations
 
+/// Returns the names of all records in `part` with `prefix`, and charges them to the handler's
+/// budget.
 std::vector<std::string> entity_transaction::stored_names(section part, const std::string& prefix) {
   constexpr std::size_t chunk = 256;
 
@@ -246,6 +258,8 @@ std::vector<std::string> entity_transaction::stored_names(section part, const st
   return all;
 }
 
+/// `timers_` lists each timer that this transaction has touched, with its position in `outgoing_`
+/// if it is set, or with nullopt if it is cancelled.
 void entity_transaction::cancel_timer(const std::string& record_name) {
   const auto [staged, is_new] = timers_.try_emplace(record_name);
   if (is_new) other_bytes_ += record_name.size() + 2 * request_budget::change_overhead_bytes;
@@ -270,7 +284,7 @@ void entity_transaction::cancel_requests(std::uint64_t type, std::string_view na
   // The name of a note is OWNER, STEP, POSITION, TYPE and NAME. Without a flow, the step and the
   // position are 0, so the scan can select the type and the name. With a flow, it must read all
   // notes of the entity, and compare what follows the position.
-  const auto outside_steps = note_prefix(owner(), 0, 0);
+  const auto outside_steps = note_prefix(owner(), /*step=*/0, /*position=*/0);
   const auto wanted = timer_name("", type, name) + '\0';
   for (auto& note : stored_names(section::awaited, steps_ ? owner() : outside_steps + wanted)) {
     if (note == answered_note_) continue;  // This transaction is handling its answer.
@@ -386,6 +400,7 @@ void entity_transaction::cancel_effects_of(std::uint64_t step, std::uint32_t thr
 }
 
 void entity_transaction::cancel_requests_of(std::uint64_t step, std::uint32_t through) {
+  // The time limit for an effect that starts in the transaction that ends its step.
   constexpr std::int64_t parting_effect_ms = 60'000;
   if (through > 0 && awaits_answer(step, /*after=*/0))
     cancellation_procedures_[message::Job::Kind::CANCEL_SENDS] = {step, through};
@@ -539,9 +554,9 @@ std::size_t entity_transaction::prepare(staged_message& staged) {
   // Estimate the changes generously. A send whose answer is awaited writes a second record, its
   // note, and each record may repeat the keys and the name.
   const std::size_t record_count = staged.tag.position != 0 || staged.may_stay_open ? 2 : 1;
-  return staged.body.size() +
-         record_count * (3 * (staged.key.size() + staged.name.size() + run_.key.size()) +
-                         message_overhead_bytes);
+  const auto key_bytes = staged.key.size() + staged.name.size() + run_.key.size();
+  const auto record_bytes_max = key_copies_per_record * key_bytes + message_overhead_bytes;
+  return staged.body.size() + record_count * record_bytes_max;
 }
 
 // -- Committing
@@ -588,7 +603,8 @@ transaction_result entity_transaction::commit(const trace_context& trace) {
   return result;
 }
 
-/// Returns true if the changes free space and take none, and so may use the reserves.
+/// Returns true if the changes free space and take none, and so may use the memory and disk that
+/// a full node keeps in reserve.
 bool entity_transaction::only_deletes(bool is_erased) {
   const bool deletes = is_erased || std::ranges::any_of(tables_, &staged_table::has_changes);
   if (!deletes || std::ranges::any_of(tables_, &staged_table::has_edits)) return false;

@@ -11,6 +11,16 @@
 // whose calls must start in the order of sending. The pending calls of one such actor form a list.
 // A *start* is the random id of one run of a proxy, and tells a restarted node from its former
 // self.
+//
+// A call has one of three kinds of receiver:
+// - A *singleton*, which runs on one node of the cluster at a time. `to.singleton` is set.
+// - The instance on one given node. `node` is set.
+// - Any instance that the receiver's *pool* chooses. Such a call is *spread*, and `spread` is set.
+//
+// A pending call is in one of three states:
+// - Waiting for an instance, or for the previous call of its actor. `sent` is empty.
+// - Sent. try_send() sets `sent`, and it is reset if the call must make another attempt.
+// - Refused for overload. refuse() sets `is_refused`, and ends the call a moment later.
 #include "actors/application/calls/outgoing_calls.hpp"
 
 #include "actors/client/call_observer.hpp"
@@ -38,6 +48,14 @@ constexpr std::size_t repeated_request_bytes_max = 4u << 10;
 
 /// The words of an ActorRequest without its body. Only a hint for the size of the frame.
 constexpr std::size_t actor_request_header_words = 24;
+
+/// The order of a call that may overtake others.
+constexpr std::uint64_t unordered_call = 0;
+/// The caller of a call that comes from the program itself, and not from an outside client.
+constexpr std::uint64_t no_outside_caller = 0;
+
+/// A tick is followed by a pause of this many times its own length.
+constexpr int pause_per_call_tick = 9;
 
 }  // namespace
 
@@ -101,14 +119,14 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
   // has no pool, and its calls name no node.
   if (const auto& name = added.request.node; to.pool && name == detail::any_node) {
     added.spread = spread_call{to.idempotent_types.contains(added.request.type), added.timeout};
-    added.request.order = 0;
+    added.request.order = unordered_call;
     to.pool->add_call(added.started_at);
   } else if (to.pool) {
     added.node = name.empty() ? node().id : node_id_of(name);
   }
   added.bytes = sizeof(call) + added.request.body->sizeInWords() * sizeof(capnp::word);
   // Remember the rights of an outside client, which may be withdrawn while the call waits.
-  if (added.request.flow.caller != 0)
+  if (added.request.flow.caller != no_outside_caller)
     added.withdrawal_count = node().access.users->withdrawal_count();
 
   // Count the call, and link it behind the previous pending call of the same actor.
@@ -116,14 +134,14 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
   if (added.queue->count == 0) ++backlog_count_;
   ++added.queue->count;
   added.queue->bytes += added.bytes;
-  if (added.request.order != 0)
+  if (added.request.order != unordered_call)
     added.previous = std::exchange(added.queue->last_calls[added.request.order], &added);
   if (added.previous != nullptr) added.previous->next = &added;
   memory_.add(added.bytes);
   return added;
 }
 
-/// Returns true if `added` must be rejected for lack of room. Calls to a dead node pile up, and
+/// Returns true if `added` must be rejected for lack of space. Calls to a dead node pile up, and
 /// must take the memory of neither the services nor the calls to other receivers. All calls
 /// together therefore get half of the memory limit. Beyond that, each backlog is held to an equal
 /// share of that half.
@@ -135,8 +153,8 @@ bool outgoing_calls::exceeds_limits(const call& added) const {
 
   // The first call of a backlog always fits, so that each receiver makes progress.
   if (count == 1) return false;
-  const auto room = memory_.limit() / 2;
-  return memory_.bytes() > room && bytes > room / backlog_count_;
+  const auto all_calls_bytes_max = memory_.limit() / 2;
+  return memory_.bytes() > all_calls_bytes_max && bytes > all_calls_bytes_max / backlog_count_;
 }
 
 /// Starts an attempt if an instance is known, and the previous call has gone there too.
@@ -158,7 +176,7 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
 
   // The rights of some user were withdrawn while this client's call waited. Only the HTTP thread
   // can check the rights again, so the client has to repeat the call.
-  if (waiting.request.flow.caller != 0 &&
+  if (waiting.request.flow.caller != no_outside_caller &&
       waiting.withdrawal_count != node().access.users->withdrawal_count())
     return fail(waiting, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
 
@@ -441,7 +459,8 @@ void outgoing_calls::fail(call& ended, message::Reason reason, const std::string
 /// Rejects a call for overload. A call with an order stays in its list until the caller's handler
 /// has returned, so that the handler's further calls are rejected too.
 void outgoing_calls::refuse(call& waiting, const std::string& text) {
-  if (waiting.request.order == 0) return fail(waiting, message::Reason::OVERLOADED, text);
+  if (waiting.request.order == unordered_call)
+    return fail(waiting, message::Reason::OVERLOADED, text);
   waiting.is_refused = true;
   proxy_.defer([this, slot = waiting.slot, position = waiting.position, text] {
     // The call may have ended meanwhile, and another one may have its slot.
@@ -485,7 +504,7 @@ void outgoing_calls::release(call& ended, call_outcome&& outcome) {
   if (ended.previous != nullptr) ended.previous->next = ended.next;
   if (ended.next != nullptr)
     ended.next->previous = ended.previous;
-  else if (ended.request.order != 0)
+  else if (ended.request.order != unordered_call)
     ended.queue->last_calls[ended.request.order] = ended.previous;
 
   // The callback may start another call, so it runs only after the slot is free.
@@ -535,7 +554,8 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
 // -- Time
 
 /// A call that is sent just before its timeout ends as unknown. A waiting call therefore gives up a
-/// little earlier, so that it is rejected, and its caller can retry it safely.
+/// little earlier, so that it is rejected, and its caller can retry it safely. The margin is a
+/// tenth of its timeout, or of the usual timeout if that is shorter.
 time_point outgoing_calls::last_send_time(const call& pending) const {
   const auto end = pending.started_at + pending.timeout;
   return end - std::min<duration>(pending.timeout, node().timing.request_timeout) / 10;
@@ -646,7 +666,9 @@ void outgoing_calls::tick() {
   // A tick visits all calls, and can be slow. Pausing for nine times its length, up to a heartbeat,
   // leaves nine tenths of the event loop's time to other work.
   const auto end = proxy_.now();
-  wake_by(std::max(due, end + std::min<duration>(9 * (end - now), node().timing.heartbeat)), end);
+  wake_by(std::max(due, end + std::min<duration>(pause_per_call_tick * (end - now),
+                                                 node().timing.heartbeat)),
+          end);
 }
 
 /// Makes tick() run at `due` at the latest.

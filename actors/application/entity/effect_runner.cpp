@@ -10,6 +10,10 @@
 // in its queue until its end is committed, so the runner *holds* it: it hides the effect for a
 // while. A *destination* is the name of an effect class, `SERVICE/EFFECT`. The *rank* of an effect
 // orders it among the effects of other partitions, by this node's clock.
+//
+// Each destination has a fixed number of *slots*, which limit its concurrent attempts. Its queue
+// has two *lines* that share the slots: one for first attempts, and one for retries. An effect is
+// *abandoned* if it ends without a result, because of its deadline or its limit on attempts.
 #include "actors/application/entity/effect_runner.hpp"
 
 #include <understudy/entity.hpp>
@@ -31,7 +35,7 @@ using namespace std::chrono_literals;
 
 constexpr duration effect_backoff_min = 100ms;
 constexpr duration effect_backoff_max = 60s;
-/// The pause of an effect that waits for the crash ledger's verdict, or for its abandonment.
+/// The pause of an effect that waits for its one retry after a crash, or for its abandonment.
 constexpr duration effect_recheck_delay = 1s;
 /// How much of an error's text is shown in the node's status, and how much the sender receives.
 constexpr std::size_t reported_error_bytes_max = 200;
@@ -89,8 +93,8 @@ struct effect_runner::attempt {
   bool is_abandoned = false;  ///< True if the effect has ended before this attempt.
   std::chrono::duration<double, std::milli> requested_delay = {};
   bool may_have_acted = false;  ///< Also covers the simulator's repetition of this attempt.
-  /// True once finish() has tried to commit the result. See there.
-  bool defers_answer = false;
+  /// True once finish() has tried to commit the result.
+  bool has_tried_commit = false;
   result_kind result = result_kind::retry;
   /// The serialized reply, or the text of the failure.
   std::string content = "no thread could be started";
@@ -99,7 +103,7 @@ struct effect_runner::attempt {
   void run(const entity_host& host, crash_recorder& recorder, work_id work) try {
     const stored_message pending{record};
     const stored_record<capnp::AnyPointer> body{pending->getBody()};
-    capnp::MallocMessageBuilder reply{64};
+    capnp::MallocMessageBuilder reply{/*firstSegmentWords=*/64};
     detail::invocation call{pending->getEffectId().cStr(), now_ms, *body, reply};
     call.attempt = number;
     call.stop = stop;
@@ -142,6 +146,8 @@ struct effect_runner::attempt {
     content = std::move(text);
   }
 };
+
+// -- Choosing the effects to run
 
 const detail::receiver_info* effect_runner::find_effect(const std::string& destination) const {
   const auto slash = destination.find('/');
@@ -256,6 +262,9 @@ std::optional<std::pair<effect_runner::effect_id, std::int64_t>> effect_runner::
   return found;
 }
 
+// -- Telling other replicas what runs here
+
+/// Reports the running effects once per heartbeat, so that a new leader does not start them again.
 void effect_runner::schedule_report() {
   if (is_idle() || is_report_scheduled_) return;
   is_report_scheduled_ = true;
@@ -291,6 +300,8 @@ void effect_runner::on_running_elsewhere(message::RunningEffects::Reader report)
          relay_.node().timing.heartbeat_timeout);
 }
 
+// -- Running an attempt
+
 /// Reads the records of the claimed effects, and runs them. The read goes through the replication
 /// protocol, and not to the local replica, so that a deposed leader starts no more effects.
 void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string>& names) {
@@ -305,7 +316,7 @@ void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string
         for (unsigned i = 0; i < names.size(); ++i) {
           const effect_id id{partition, names[i]};
           if (reply == nullptr || i >= (*reply)->getRecords().size())
-            release(id, {});  // The fetch has failed, or the batch was full.
+            release(id, /*delay=*/{});  // The fetch has failed, or the batch was full.
           else if (const auto record = text_of((*reply)->getRecords()[i]); record.empty())
             release(id, effect_lease);  // Another node has finished the effect.
           else
@@ -383,6 +394,8 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
         on_attempt(id, started);
       }});
 }
+
+// -- Committing the result
 
 void effect_runner::report_attempt(const attempt& ended, std::string_view outcome) const {
   const auto& node = relay_.node();
@@ -470,7 +483,7 @@ void effect_runner::commit_failure(const effect_id& id, std::uint32_t number,
 void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& ended) {
   // The first try also delivers the effect's answer to its sender, which saves a commit. Later
   // tries do not, because the answer's handler may be why the first commit failed.
-  const bool is_first_try = !std::exchange(ended->defers_answer, true);
+  const bool is_first_try = !std::exchange(ended->has_tried_commit, true);
   client_.submit(
       id.first,
       [&](auto request) {
@@ -528,6 +541,9 @@ void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage:
   });
 }
 
+// -- Freeing slots
+
+/// Frees the slot of `id`, and hides the effect for `delay`.
 void effect_runner::release(const effect_id& id, duration delay) {
   auto& used = slots_.find(effect_destination(id.second))->second;
   --used.of(active_.at(id).line);
@@ -542,7 +558,7 @@ void effect_runner::rank_retries(const effect_id& id, std::int64_t now_ms) {
              [&](effect_queue& queue) { queue.rank_retries(now_ms, relay_.now()); });
   // This slot has run no attempt, so the retries get the next one again.
   slots_.find(destination)->second.last = effect_line::first_attempts;
-  release(id, {});
+  release(id, /*delay=*/{});
 }
 
 void effect_runner::defer(const effect_id& id, std::int64_t now_ms, duration delay) {
@@ -564,6 +580,8 @@ void effect_runner::hold(const effect_id& id, duration delay) {
   with_queue(id.first, effect_destination(id.second),
              [&](effect_queue& queue) { queue.hold(id.second, relay_.now() + delay); });
 }
+
+// -- Watching the running attempts
 
 bool effect_runner::is_pending(const effect_id& id) const {
   bool is_found = false;
@@ -590,6 +608,7 @@ void effect_runner::stop_ended_attempts() {
     });
   };
   for (auto& [id, effect] : active_) {
+    // run() sets the sender only once it has the record, and is about to start the attempt.
     const bool is_fetched = !effect.sender.empty();
     if (is_fetched && !effect.stop.stop_requested() && has_ended(id, effect))
       effect.stop.request_stop();

@@ -8,6 +8,11 @@
 // - timer_driver fires the timers of one partition.
 // - relay is the actor. It finds out which partitions this node *drives*, that is, for which it
 //   does this work, and runs the passes.
+//
+// A *channel* is the queue of numbered messages from one partition to another. The relay *fetches*
+// a batch from the sender, *delivers* it to the receiver, and then *acknowledges* it, which erases
+// it at the sender. A *procedure* is stored background work that fires like a timer, and an
+// *effect* is a call to an outside system.
 #include "actors/application/entity/relay.hpp"
 
 #include "actors/application/entity/effect_runner.hpp"
@@ -35,6 +40,9 @@ constexpr duration relay_pass_delay_max = 30ms;
 /// The time for which delivered messages stay in the outbox, so that one log entry erases many.
 constexpr duration relay_acknowledge_delay = 200ms;
 constexpr duration relay_retry_delay = 100ms;
+/// The time for the local index to catch up, after it has named timers that were no longer due.
+constexpr duration relay_index_lag_delay = relay_retry_delay / 10;
+constexpr std::int64_t relay_tick_ms = 1000;
 /// The time until the next attempt of a message or timer that must wait for an upgrade or a crash.
 constexpr duration relay_blocked_delay = 1s;
 /// After a failed step, the relay pauses for this many times the step's duration.
@@ -46,6 +54,8 @@ constexpr std::int64_t relay_clock_tolerance_ms = 100;
 /// A replica that has ignored this many status requests in a row no longer drives the work.
 constexpr unsigned unanswered_requests_max = 3;
 constexpr std::size_t timers_per_request_max = 512;
+/// If a whole request of timers must wait, their delay grows by this many `relay_blocked_delay`.
+constexpr std::size_t blocked_timers_factor_max = 30;
 constexpr std::uint64_t messages_per_fetch_min = 8;
 constexpr std::uint64_t messages_per_fetch_max = 1024;
 /// Limits the relay's pending requests. Each pair of partitions can have a channel, so without a
@@ -53,7 +63,10 @@ constexpr std::uint64_t messages_per_fetch_max = 1024;
 /// reject the relay's whole batch, at every retry.
 constexpr std::size_t channel_requests_max = 4096;
 
-/// One step that is in flight, or that waits for its retry.
+/// The state of a step. Only relay_pacer moves it between its three states:
+/// - Ready, until try_start() sets `is_running`.
+/// - Running, until one of the end functions clears `is_running` and sets `not_before`.
+/// - Pausing, until `not_before`. It is then ready again.
 struct relay_step {
   bool is_running = false;
   std::uint64_t pass = 0;  ///< The number of the pass that has started the step.
@@ -67,9 +80,9 @@ struct relay_step {
 struct channel_progress : relay_step {
   /// The last message that the receiver has handled and that the sender may still store.
   std::optional<message_position> delivered;
-  bool is_acknowledging = false;
-  /// The number of messages in the next batch. The receiver handles only as many as fit into its
-  /// slice of time, so a larger batch would copy the rest again and again.
+  bool is_acknowledging = false;  ///< True while a request that erases messages is in flight.
+  /// The number of messages in the next batch. The receiver handles only as many as fit into the
+  /// time of one request, so a larger batch would copy the rest again and again.
   std::uint64_t fetch_count = messages_per_fetch_max;
   std::uint64_t newest_number = 0;  ///< The channel's last message when the running batch started.
   backlog_meter meter;
@@ -80,6 +93,8 @@ std::string awaiting_entity(message::StoredMessage::Reader sent) {
   if (is_answer(sent)) return sent.getReceiver().getName();
   return sent.getWantsAnswer() ? sent.getSender().getName().cStr() : "";
 }
+
+// -- Pacing
 
 /// Decides when the relay looks for work. Such a pass starts all steps that are ready.
 class relay_pacer {
@@ -174,6 +189,8 @@ class relay_pacer {
   std::optional<duration> linger_;
 };
 
+// -- The work of one partition
+
 /// What the drivers of one partition share.
 struct driver_context {
   node_actor& actor_;
@@ -205,13 +222,16 @@ class channel_driver : driver_context {
     const auto limit =
         std::min<std::uint64_t>(detail::service_access::outbox_bytes_max(owner_.definition),
                                 actor_.node().entity_host->batch_bytes());
+    const auto small_backlog_bytes = limit / 4;
+
     for (const auto& [channel, backlog] : backlogs) {
       auto& progress = channels_[channel];
       // A small backlog is erased later, many batches at once. A large one is erased before each
       // batch, because delivered messages still count toward the outbox's limit, and hold up
       // fan-outs. With several writers, each batch is fetched, which also erases the previous one.
-      const bool may_acknowledge_later = !owner_.is_multi_writer && backlog.bytes < limit / 4 &&
-                                         backlog.count <= messages_per_fetch_max;
+      const bool is_small =
+          backlog.bytes < small_backlog_bytes && backlog.count <= messages_per_fetch_max;
+      const bool may_acknowledge_later = !owner_.is_multi_writer && is_small;
       if (may_acknowledge_later && progress.delivered) schedule_acknowledgement();
       if (may_acknowledge_later && progress.delivered == backlog.last) continue;
       if (!has_room_for_request() || !pacer_.try_start(progress)) continue;
@@ -345,10 +365,11 @@ class channel_driver : driver_context {
                     std::uint64_t last_number, const std::string& entity,
                     message::OutboxReply::Reader reply) {
     auto& progress = channels_.at(channel);
+    // `through` is the last message that the receiver has handled, or has the number 0.
     const auto through = reply.getThrough();
     const auto handled = std::max(through.getNumber() + 1, first_number) - first_number;
 
-    // The next batch may be twice as large as what has fitted into the receiver's slice.
+    // The next batch may be twice as large as what has fitted into one request at the receiver.
     const bool has_handled_all = through.getNumber() == last_number;
     const auto fitted = has_handled_all ? progress.fetch_count : handled;
     progress.fetch_count = std::clamp(2 * fitted, messages_per_fetch_min, messages_per_fetch_max);
@@ -358,9 +379,10 @@ class channel_driver : driver_context {
     const auto waiting =
         std::max(progress.newest_number, through.getNumber()) - through.getNumber();
     owner_.index.with(partition_, [&](partition_work& work) {
-      progress.meter.on_progress(channel, {handled, reply.hasBlocked() ? 0 : waiting, entity},
-                                 actor_.now(), actor_.node().timing.request_timeout,
-                                 work.admission);
+      progress.meter.on_progress(
+          channel,
+          {.done = handled, .waiting = reply.hasBlocked() ? 0 : waiting, .awaiting_entity = entity},
+          actor_.now(), actor_.node().timing.request_timeout, work.admission);
     });
 
     // Remember what the next acknowledgement may erase.
@@ -402,7 +424,7 @@ class timer_driver : driver_context {
       if (!next_ms) return;
       const auto now_ms = local_ms + clock_lead_ms_;
       const bool is_due = *next_ms <= now_ms;
-      if (!is_due && *next_ms <= now_ms + 1000)
+      if (!is_due && *next_ms <= now_ms + relay_tick_ms)
         pacer_.wake_at(actor_.now() + std::chrono::milliseconds{*next_ms - now_ms});
 
       // Even a request without a due timer brings the partition's time.
@@ -431,13 +453,16 @@ class timer_driver : driver_context {
           needs_clock_ |= reply == nullptr;
           const bool has_fired = reply != nullptr && (*reply)->getTotal() > 0;
           // After a failure, only reclaim space, and do so for as long as that makes progress.
-          only_reclaims_ = only_reclaims_ ? has_fired : reply == nullptr;
+          if (only_reclaims_)
+            only_reclaims_ = has_fired;
+          else
+            only_reclaims_ = reply == nullptr;
           if (reply == nullptr) return pacer_.end_after_failure(step_);
 
           // If nothing has fired, the local index probably lags behind the replica that has
           // executed the request. Give the index a moment to catch up.
           if (has_fired) step_.stuck_for = {};
-          pacer_.end(step_, has_fired ? 0ms : relay_retry_delay / 10);
+          pacer_.end(step_, has_fired ? 0ms : relay_index_lag_delay);
           on_timers_fired(**reply, local_ms);
         });
   }
@@ -467,7 +492,8 @@ class timer_driver : driver_context {
     // Postpone the timers that wait for an upgrade, or they would fill every request and crowd out
     // those that can fire. The more of them there are, the longer the delay: 1 s to about 30 s.
     const auto delay =
-        relay_blocked_delay * (1 + 30 * reply.getRecords().size() / timers_per_request_max);
+        relay_blocked_delay *
+        (1 + blocked_timers_factor_max * reply.getRecords().size() / timers_per_request_max);
     owner_.index.with(partition_, [&](partition_work& work) {
       for (const auto waiting : reply.getRecords())
         work.timers.postpone(text_of(waiting),
@@ -486,6 +512,8 @@ class timer_driver : driver_context {
   /// node, so the sweeps, which would free space, then get a request of their own.
   bool only_reclaims_ = false;
 };
+
+// -- The actor
 
 /// What the relay knows about one multi-writer replica.
 struct replica_readiness {
@@ -574,7 +602,7 @@ class relay final : public node_actor {
     const bool has_role =
         reported.getRole() == message::Role::LEADER || reported.getRole() == message::Role::REPLICA;
     const bool is_serving = has_role && !reported.getDiskFull() && !reported.getOutdated();
-    partitions_[reported.getPartition()].replicas[from.node] = {is_serving};
+    partitions_[reported.getPartition()].replicas[from.node] = {.is_serving = is_serving};
     pacer_.wake_at(now());
   }
 
@@ -593,7 +621,7 @@ class relay final : public node_actor {
 
     std::vector<std::uint32_t> driven;
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
-      // Rotates, so that the partitions share the room for requests.
+      // Rotates, so that the partitions share the limit on pending requests.
       const auto partition = static_cast<std::uint32_t>((number + i) % owner_.partitions);
       rebuild_index(partition);
       const bool has_work =
@@ -687,7 +715,7 @@ class relay final : public node_actor {
       if (busy_at == time_point{} || now() - busy_at > node().timing.heartbeat_timeout)
         ++partitions_[partition].replicas[replica].unanswered;
       (void)send_frame<message::StatusRequest>(
-          {replica, replica_of(partition)}, {}, [](auto) {}, 4);
+          {replica, replica_of(partition)}, {}, [](auto) {}, /*words_hint=*/4);
       if (replica == node().id) break;
     }
   }
@@ -748,7 +776,10 @@ class relay final : public node_actor {
   /// Starts the effects that are due. A new driver first waits for the previous driver's report of
   /// its running effects.
   void start_effects(std::vector<std::uint32_t> driven) {
-    if (node().entity_host->effects_deadline().load() != time_point{}) return;  // The node stops.
+    // The deadline is unset until finish_effects() begins the shutdown.
+    const bool is_node_stopping = node().entity_host->effects_deadline().load() != time_point{};
+    if (is_node_stopping) return;
+
     std::erase_if(driven, [this](std::uint32_t partition) {
       const auto start_at =
           *partitions_[partition].driver_since + node().timing.election_timeout_min;

@@ -10,6 +10,15 @@
 //
 // Three pauses limit the load: one for each read, one for each record, and a *rest* for each group.
 // Timers and callbacks refer to these objects, so an object that is *pinned* must not be erased.
+//
+// The life of a repeated_read shows in two of its flags:
+//
+//   is_dirty  is_busy
+//   no        no       Idle, until mark_dirty() or a change of its record.
+//   yes       no       It waits for its record's pause, or for a watcher that is ready.
+//   yes       yes      queue_read() has queued it. start_read() then clears `is_dirty`.
+//   no        yes      It runs, or pauses after its result. If it becomes dirty meanwhile, it runs
+//                      again after the pause.
 #include "actors/application/entity/watch_hub.hpp"
 
 #include "actors/client/gateway_client.hpp"
@@ -56,12 +65,21 @@ constexpr unsigned ticks_per_keep_alive = 5;
 /// row of 1 MiB.
 constexpr std::uint32_t small_page_bytes = event_data_bytes_max / 6 - (1u << 20);
 constexpr std::uint32_t single_row_page_bytes = 1;
+/// The value of Invoke.pageBytesMax for the first attempt.
+constexpr std::uint32_t normal_page_bytes = 0;
+/// The digest of every stale value, so that a watcher is told only once that it is stale.
+constexpr std::uint64_t stale_value_digest = 0;
 
 duration times(duration unit, std::size_t count) {
   return unit * static_cast<std::int64_t>(count);
 }
 
-enum class read_kind { state, query, stream, late_reply };
+enum class read_kind {
+  state,       ///< Reads the entity's state.
+  query,       ///< Runs a read-only handler.
+  stream,      ///< A query with a cursor, whose watchers move from page to page.
+  late_reply,  ///< Waits for the reply to a request that the entity keeps open.
+};
 
 struct watcher_slot {
   std::shared_ptr<subscription> target;
@@ -119,6 +137,7 @@ struct watched_record {
   }
 };
 
+/// The reads of one user, request type and partition. They start in batches, one batch at a time.
 struct read_group {
   bool is_limited = true;  ///< False if the group is exempt from the hub's rate limit.
   std::deque<repeated_read*> queue = {};
@@ -162,7 +181,8 @@ std::uint64_t hash_of_read(message::Invoke::Reader invoke, std::uint32_t partiti
 /// Combines two hash functions, because a client can construct collisions of either function.
 std::uint64_t digest_of_value(const watched_value& value) {
   const std::string_view content = value.cursor ? *value.cursor : value.bytes;
-  return value.is_stale ? 0 : key_hash(content) ^ std::hash<std::string_view>{}(content);
+  return value.is_stale ? stale_value_digest
+                        : key_hash(content) ^ std::hash<std::string_view>{}(content);
 }
 
 /// Returns the kind of the read `invoke`. `handler` is its query's handler, or null.
@@ -242,13 +262,13 @@ class watch_hub final : public node_actor {
         owner->partition_of_entity(asked.getEntity().cStr(), text_of(asked.getKey()));
     auto& record = records_
                        .try_emplace({msg.service, hash_of_read(asked, partition), partition},
-                                    watched_record{owner, partition})
+                                    watched_record{.owner = owner, .partition = partition})
                        .first->second;
     owner->is_watched = true;
     auto& read = find_or_add(record, invoke, kind, handler);
 
     // A read that is already running may be too old for this watcher, so ask for another.
-  read.watchers.push_back({.target = msg.watcher, .first_read = read.reads_started + 1});
+    read.watchers.push_back({.target = msg.watcher, .first_read = read.reads_started + 1});
     watchers_gauge_.add(1);
     mark_dirty(read);
   }
@@ -258,7 +278,9 @@ class watch_hub final : public node_actor {
     const auto words = capnp::canonicalize(invoke);
     const auto [found, is_new] =
         record.reads.try_emplace(std::string{words.asChars().begin(), words.asChars().size()});
-    if (is_new) found->second = {&record, found->first, kind, handler};
+    if (is_new)
+      found->second = {
+          .record = &record, .canonical = found->first, .kind = kind, .handler = handler};
     return found->second;
   }
 
@@ -283,7 +305,7 @@ class watch_hub final : public node_actor {
     // Marks the service's records with `hash`, in any partition, or with `all_keys` all from `hash`
     // on.
     const auto mark_from = [&](std::uint64_t hash, bool all_keys) {
-      for (auto each = records_.lower_bound({msg.service, hash, 0});
+      for (auto each = records_.lower_bound({msg.service, hash, /*partition=*/0});
            each != records_.end() && std::get<0>(each->first) == msg.service &&
            (all_keys || std::get<1>(each->first) == hash);
            ++each) {
@@ -497,7 +519,8 @@ class watch_hub final : public node_actor {
     // A watcher for which the page is too large reads the same position with a smaller page.
     const auto page_bytes = read.invoke().getPageBytesMax();
     if (page_bytes != single_row_page_bytes)
-      move_watchers(read, asked, page_bytes == 0 ? small_page_bytes : single_row_page_bytes,
+      move_watchers(read, asked,
+                    page_bytes == normal_page_bytes ? small_page_bytes : single_row_page_bytes,
                     [&](const watcher_slot& slot) {
                       return read.is_due(slot, digest) && slot.target->needs_smaller_page(*value);
                     });
@@ -506,8 +529,8 @@ class watch_hub final : public node_actor {
     // pages of the normal size.
     const auto notified = offer_to_all(read, value);
     const bool is_at_end = *value->cursor == asked;
-    if (!is_at_end || page_bytes != 0)
-      move_watchers(read, *value->cursor, is_at_end ? 0 : page_bytes,
+    if (!is_at_end || page_bytes != normal_page_bytes)
+      move_watchers(read, *value->cursor, is_at_end ? normal_page_bytes : page_bytes,
                     [&](const watcher_slot& slot) { return slot.digest == digest; });
     return notified;
   }
@@ -535,7 +558,7 @@ class watch_hub final : public node_actor {
   void move_watchers(repeated_read& read, const std::string& cursor, std::uint32_t page_bytes,
                      Predicate is_selected) {
     if (std::ranges::none_of(read.watchers, is_selected)) return;
-    capnp::MallocMessageBuilder copy{64};
+    capnp::MallocMessageBuilder copy{/*firstSegmentWords=*/64};
     copy.setRoot(read.invoke());
     auto invoke = copy.getRoot<message::Invoke>();
     set_cursor(invoke, *read.handler, cursor);
@@ -545,7 +568,8 @@ class watch_hub final : public node_actor {
       if (!is_selected(slot)) return false;
       // A watcher that has not taken any value yet still needs a read that starts after it.
       const auto first_read = slot.digest ? 0 : next.reads_started + 1;
-      next.watchers.push_back({slot.target, first_read, slot.digest});
+      next.watchers.push_back(
+          {.target = slot.target, .first_read = first_read, .digest = slot.digest});
       return true;
     });
     mark_dirty(next);
@@ -585,6 +609,8 @@ class watch_hub final : public node_actor {
     }
     return 0;
   }
+
+  // -- Once per second
 
   /// Drops closed watchers, and checks the contact with each watched partition.
   void tick() {

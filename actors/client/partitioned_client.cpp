@@ -33,10 +33,12 @@ constexpr std::size_t token_tag_bytes = 2;
 /// Estimates the size in words of `part` requests out of a batch of `whole` requests and `words`
 /// words.
 std::size_t proportional_words(std::size_t words, std::size_t part, std::size_t whole) {
-  return words * part / whole + 32;
+  constexpr std::size_t header_words = 32;
+  return words * part / whole + header_words;
 }
 
-/// Returns the partition in outcome::index of a service with several partitions.
+/// Returns the partition in outcome::index of a service with several partitions. Such a tagged
+/// index is `index * partitions_max + partition`.
 std::uint32_t partition_of_token(log_index tagged) {
   return static_cast<std::uint32_t>(tagged.value % partitions_max);
 }
@@ -154,6 +156,8 @@ void partitioned_client::dispatch(const frame& f, const sender& from) {
   }
 }
 
+// -- Submitting
+
 request_sequence partitioned_client::submit(std::size_t count, const fill_function& fill,
                                             const route_function& route, std::size_t words_hint,
                                             const submit_options& request_options,
@@ -221,15 +225,15 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
       reject(sequence_at(i), message::Reason::MALFORMED, std::move(placement.error));
       continue;
     }
-    const bool is_broadcast = placement.merge_replies != nullptr;
-    if (is_broadcast) {
+    const bool is_scatter = placement.merge_replies != nullptr;
+    if (is_scatter) {
       const bool is_started = start_scatter(sequence_at(i), std::move(placement.merge_replies),
                                             std::bind_front(fill, i), request_options);
       if (!is_started) continue;
     }
     ++pending_count_;
-    const auto begin = is_broadcast ? 0 : placement.partition;
-    const auto end = is_broadcast && options_.keeps_pipelines ? partitions_ : begin + 1;
+    const auto begin = is_scatter ? 0 : placement.partition;
+    const auto end = is_scatter && options_.keeps_pipelines ? partitions_ : begin + 1;
     for (auto partition = begin; partition < end; ++partition) batches[partition].push_back(i);
     copies += end - begin;
   }
@@ -279,6 +283,8 @@ void partitioned_client::submit_to_partition(std::uint32_t partition,
       [&](std::size_t i, message::Request::Builder request) { fill(positions[i], request); },
       words_hint, request_options);
 }
+
+// -- Outcomes
 
 void partitioned_client::reject(request_sequence sequence, message::Reason reason,
                                 std::string text) {
@@ -331,6 +337,8 @@ void partitioned_client::report_outcome(request_sequence sequence, const outcome
   deliver(sequence, tagged);
 }
 
+// -- Scatters
+
 /// Prepares the state of a request for all partitions. Rejects the request and returns false if it
 /// is parked, because it has crashed nodes before.
 ///
@@ -381,9 +389,12 @@ void partitioned_client::submit_to_other_partitions(request_sequence sequence,
     out.setCaller(request.getCaller());
     if (request.hasTrace()) out.setTrace(request.getTrace());
   };
+
+  // Partition 0 was the canary. Each other partition gets a batch of this one request.
+  constexpr std::size_t header_words = 64;
   for (std::uint32_t partition = 1; partition < partitions_; ++partition)
-    submit_to_partition(partition, {0}, sequence, fill, 64 + request.totalSize().wordCount,
-                        request_options);
+    submit_to_partition(partition, /*positions=*/{0}, sequence, fill,
+                        header_words + request.totalSize().wordCount, request_options);
 }
 
 void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t partition,

@@ -9,6 +9,10 @@
 // All connections of a port share a bound on pending calls (port_calls.hpp). The actor's start(),
 // its stop() and each piece of input may start calls, and so need *room* under that bound. Without
 // room, the connection queues for a *turn*. A *job* is work of the actor on another thread.
+//
+// `turn_` has three states. It is null while the connection needs no turn. take_room() creates it
+// when the port has no room, and the connection then waits. The port sets `granted` when the turn
+// has come. The next take_room() uses the turn up, or after_message() passes it on.
 #include "actors/application/plain/connection_host.hpp"
 
 #include "actors/application/plain/actor_host.hpp"
@@ -397,10 +401,10 @@ class connection_host final : public actor_host, private call_transport {
   /// Schedules a flush, after which after_message() runs again. The messages that are already in
   /// the mailbox run first, so that their output shares one system call.
   void wake() {
-    if (is_awake_) return;
-    is_awake_ = true;
+    if (is_wake_queued_) return;
+    is_wake_queued_ = true;
     defer([this] {
-      is_awake_ = false;
+      is_wake_queued_ = false;
       flush();
     });
   }
@@ -438,10 +442,10 @@ class connection_host final : public actor_host, private call_transport {
   std::string input_;                  ///< Has been read, but not yet passed to the object.
   std::size_t tolerated_backlog_ = 0;  ///< The unsent bytes that do not hold back the input.
   bool has_backlog_timer_ = false;
-  bool is_awake_ = false;      ///< True while the task of wake() is in the mailbox.
-  bool is_suspected_ = false;  ///< True while this client seems to block another node.
-  bool has_deadline_ = false;  ///< True once the client's departure has started a timer.
-  bool has_expired_ = false;   ///< True if the actor has used up its time to drain or stop.
+  bool is_wake_queued_ = false;  ///< True while the task of wake() is in the mailbox.
+  bool is_suspected_ = false;    ///< True while this client seems to block another node.
+  bool has_deadline_ = false;    ///< True once the client's departure has started a timer.
+  bool has_expired_ = false;     ///< True if the actor has used up its time to drain or stop.
 };
 
 namespace {
@@ -503,9 +507,9 @@ class connection_listener final : public node_actor {
       return;
     }
     const handler_scope blamed{node().ports, work};  // For the constructor of the object.
-    const auto host =
-        system().spawn<connection_host>(shared_node(), *definition_.connection,
-                                        definition_.make_instance(), socket, nullptr, port_calls_);
+    const auto host = system().spawn<connection_host>(shared_node(), *definition_.connection,
+                                                      definition_.make_instance(), socket,
+                                                      /*transport=*/nullptr, port_calls_);
     monitor(host);
     hosts_.emplace(host.id(), host);
   } catch (...) {
@@ -550,8 +554,9 @@ class connection_listener final : public node_actor {
 
 caf::actor spawn_connection_listener(caf::actor_system& system, const node_ptr& node,
                                      const app_actor& definition, const endpoint& address) {
-  auto server =
-      socket_server::open(node, address, {.listening = {definition.name}, .idle_bytes = 8u << 10});
+  constexpr std::size_t idle_connection_bytes = 8u << 10;
+  auto server = socket_server::open(
+      node, address, {.listening = {definition.name}, .idle_bytes = idle_connection_bytes});
   if (!server) throw std::runtime_error{server.error().text};
   return system.spawn<connection_listener>(node, definition,
                                            std::shared_ptr<socket_server>{std::move(*server)});

@@ -58,6 +58,11 @@ std::pair<std::uint32_t, std::string> split_cursor(capnp::Data::Reader cursor) {
   return {number, std::string{text.substr(std::min(text.size(), digits + 1))}};
 }
 
+/// Returns the cursor from which split_cursor() recovers `number` and `text`.
+std::string join_cursor(std::size_t number, std::string_view text) {
+  return fmt::format("{} {}", number, text);
+}
+
 bool is_of_type(message::EntityAddress::Reader address, message::EntityAddress::Reader type) {
   return address.getService() == type.getService() && address.getName() == type.getName();
 }
@@ -91,8 +96,8 @@ class operator_step {
     reply_.setNowMillis(view_.now_ms());
     count_max_ = std::clamp<std::size_t>(request.getCountMax(), 1, operator_results_max);
 
-    // The schema lists the reading requests first. Of the others, those that relieve a node may use
-    // its reserves.
+    // The schema lists the reading requests first. Of the others, those that relieve a node are
+    // accepted even if its memory or disk is full (use_reserve()).
     if (request.which() <= OperatorRequest::INSPECT) view_.read_only();
     switch (request.which()) {
       case OperatorRequest::SUMMARIZE: return summarize();
@@ -175,7 +180,7 @@ class operator_step {
                           {slot, key}, count_max_);
     for (auto& each : page.keys) each.erase(0, kind.size());
     set_keys(page.keys);
-    if (page.next) reply_.setCursor(data_of(fmt::format("{} {}", page.next->slot, page.next->key)));
+    if (page.next) reply_.setCursor(data_of(join_cursor(page.next->slot, page.next->key)));
   }
 
   void fail(OperatorRequest::Fail::Reader order) {
@@ -236,8 +241,8 @@ class operator_step {
       // Start behind the erased messages, and behind those that the search has already seen.
       auto number = stored_position(records_.get(section::head, channel))->getNumber();
       if (channel == last_channel)
-        number =
-            std::max<std::uint64_t>(number, std::strtoull(after.c_str() + slash + 1, nullptr, 10));
+        number = std::max<std::uint64_t>(
+            number, std::strtoull(after.c_str() + slash + 1, nullptr, /*base=*/10));
       const auto last = stored_position(records_.get(section::tail, channel))->getNumber();
       while (number < last && names.size() < searched_names_max) {
         ++number;
@@ -293,7 +298,9 @@ class operator_step {
       if (copy.getBody().size() > shown_body_bytes_max) copy.disownBody();
       if (copy.getAnswer().isReply()) copy.getAnswer().initReply(0);
     });
-    found_.push_back({std::move(shown), part == section::dead ? name : "", std::move(reason)});
+    found_.push_back({.record = std::move(shown),
+                      .dead_letter = part == section::dead ? name : "",
+                      .waits_for = std::move(reason)});
     return true;
   }
 
@@ -330,7 +337,7 @@ class operator_step {
     // In a cursor, the flows count as the section after the last of work_sections.
     const bool is_complete = search<message::EntitySummary>(
         section::summary, type + std::string{text_of(entities.getKey())}, after, visit);
-    if (!is_complete) reply_.setCursor(data_of(fmt::format("{} {}", work_sections.size(), after)));
+    if (!is_complete) reply_.setCursor(data_of(join_cursor(work_sections.size(), after)));
   }
 
   void find_flows(OperatorRequest::Reader request) {
@@ -364,7 +371,7 @@ class operator_step {
       const auto owners = has_owner ? (receiver + '\0').append(key) : "";
       const bool is_complete = search(part, owners, after, visit);
       if (!is_complete) {
-        reply_.setCursor(data_of(fmt::format("{} {}", index, after)));
+        reply_.setCursor(data_of(join_cursor(index, after)));
         break;
       }
     }
@@ -388,7 +395,8 @@ class operator_step {
       return add_work(part, name, *stored_message{records_.get(section::effect, effect)});
     };
     auto after = split_cursor(request.getCursor()).second;
-    if (!search(section::sent, "", after, visit)) reply_.setCursor(data_of("0 " + after));
+    if (!search(section::sent, "", after, visit))
+      reply_.setCursor(data_of(join_cursor(/*number=*/0, after)));
     set_work();
 
     // The attempts will free the space of their effects.
@@ -422,7 +430,7 @@ class operator_step {
 
     // Each list has limits of its own. A partition other than the entity's home can have only
     // messages and dead letters that concern it.
-    std::vector<capnp::Text::Reader> cut;
+    std::vector<capnp::Text::Reader> truncated_lists;
     count_max_ = inspected_items_max;
     for (const auto& [part, noun] : work_sections) {
       if (!is_home && part != section::dead && part != section::message) continue;
@@ -430,9 +438,9 @@ class operator_step {
       examined_ = 0;
       examined_bytes_ = 0;
       results_ = 0;
-      if (!search(part, owner, after, visit)) cut.emplace_back(noun);
+      if (!search(part, owner, after, visit)) truncated_lists.emplace_back(noun);
     }
-    reply_.setCutLists(kj::arrayPtr(cut.data(), cut.size()));
+    reply_.setCutLists(kj::arrayPtr(truncated_lists.data(), truncated_lists.size()));
     set_work();
 
     // Only the home partition has the entity itself.
@@ -464,6 +472,8 @@ class operator_step {
         out.setValue(data_of(*value));
     }
   }
+
+  // -- Writing the reply
 
   template <class Keys>
   void set_keys(const Keys& keys) {

@@ -1,10 +1,11 @@
-// The class procedure_step runs one firing of a procedure. The functions after it create the
-// procedures' records. A record is a StoredMessage, which holds the message to send, if any. Its
-// field `job` holds the kind and the cursor.
+// A procedure does its work in many small *firings*, each of which is one log entry. The class
+// procedure_firing runs one of them. The functions after it create the procedures' records. A
+// record is a StoredMessage, which holds the message to send, if any. Its field `job` holds the
+// kind and the cursor.
 //
-// The word *step* has two uses here. procedure_step is one firing. The record's getStep() is the
-// step of a *flow* (a saga) on whose behalf the procedure works, or 0. The sends of such a step
-// have *positions*, and the entity keeps a *note* of each send whose answer it awaits.
+// The record's getStep() is the step of a *flow* (a saga) on whose behalf the procedure works, or
+// 0. The sends of such a step have *positions*, and the entity keeps a *note* of each send whose
+// answer it awaits.
 #include "runtime/entity/operations/procedures.hpp"
 
 #include "runtime/core/records/record_kinds.hpp"
@@ -22,8 +23,10 @@ namespace {
 using message::Job;
 using message::StoredMessage;
 
-/// The number of rows, entities or effects that one step visits.
-constexpr std::size_t procedure_step_items_max = 512;
+/// The number of rows, entities or effects that one firing visits.
+constexpr std::size_t procedure_items_max = 512;
+/// The same, for items that may be large or may run a handler.
+constexpr std::size_t procedure_costly_items_max = procedure_items_max / 32;
 constexpr std::size_t queued_fan_outs_max = 1000;
 /// The delay of a procedure that waits for an upgrade.
 constexpr std::int64_t procedure_blocked_delay_ms = 1000;
@@ -72,11 +75,11 @@ void queue_table_procedure(outbox& records, std::uint64_t table, Job::Kind kind,
                 });
 }
 
-/// One step of a procedure. Edits a copy of the procedure's record, and ends by storing or erasing
-/// the record.
-class procedure_step {
+/// One firing of a procedure. Edits a copy of the procedure's record, and ends by storing or
+/// erasing the record.
+class procedure_firing {
  public:
-  procedure_step(dispatcher& handlers, std::string_view name, StoredMessage::Reader stored)
+  procedure_firing(dispatcher& handlers, std::string_view name, StoredMessage::Reader stored)
       : handlers_(handlers),
         records_(handlers.hidden_records()),
         environment_(records_.environment()),
@@ -101,8 +104,8 @@ class procedure_step {
     if (procedure_.getKind() == Job::Kind::BROADCAST)
       return procedure_.getIsFinished() || !is_congested(records_.records().partition().index);
     if (procedure_.getKind() != Job::Kind::FAN_OUT || is_cancelled_by_step()) return true;
-    const auto first = next_rows(1);
-    return first.empty() || open_partition_of(first.front());
+    const auto first = next_rows(/*count_max=*/1);
+    return first.empty() || sendable_partition_of(first.front());
   }
 
   void run() {
@@ -122,6 +125,7 @@ class procedure_step {
   }
 
  private:
+  /// Returns the last name that earlier firings have visited.
   std::string cursor() { return std::string{text_of(procedure_.asReader().getAfter())}; }
 
   /// Stores the procedure with its new cursor, and makes it due after `delay_ms`.
@@ -130,11 +134,14 @@ class procedure_step {
     records_.put(section::procedure, name_, to_bytes(copy_));
   }
 
+  // -- Tables and bulk messages
+
   /// Erases this procedure, and makes the table's next procedure due.
   void finish_table_procedure() {
     records_.erase(section::procedure, name_);
     for (const auto& next :
-         records_.names(section::procedure, table_procedure_prefix(procedure_.getTable()), "", 1))
+         records_.names(section::procedure, table_procedure_prefix(procedure_.getTable()), "",
+                        /*count_max=*/1))
       records_.put(
           section::procedure, next,
           edited_copy(*stored_message{records_.get(section::procedure, next)}, [&](auto procedure) {
@@ -142,9 +149,10 @@ class procedure_step {
           }));
   }
 
-  std::vector<std::string> next_rows(std::size_t count_max = procedure_step_items_max) {
+  std::vector<std::string> next_rows(std::size_t count_max = procedure_items_max) {
     return records_.names(section::row, sortable_hex(procedure_.getTable()), cursor(), count_max);
   }
+  /// Returns the key in the name of a row, which follows the table's id.
   static std::string_view key_of(std::string_view row) {
     return row.substr(sortable_hex(0).size());
   }
@@ -155,7 +163,7 @@ class procedure_step {
     handlers_.outcomes().note_reclaiming();
     const auto rows = next_rows();
     for (const auto& row : rows) records_.erase(section::row, row);
-    if (rows.size() < procedure_step_items_max) return finish_table_procedure();
+    if (rows.size() < procedure_items_max) return finish_table_procedure();
     procedure_.setAfter(data_of(rows.back()));
     continue_after(/*delay_ms=*/0);
   }
@@ -193,7 +201,7 @@ class procedure_step {
 
   /// Returns the partition of the receiver that `row` names, unless the partition is congested or
   /// this node lacks its service.
-  std::optional<std::uint32_t> open_partition_of(std::string_view row) const {
+  std::optional<std::uint32_t> sendable_partition_of(std::string_view row) const {
     const auto partition = environment_.partition_of(receiver(), key_of(row));
     return partition && !is_congested(*partition) ? partition : std::nullopt;
   }
@@ -228,17 +236,17 @@ class procedure_step {
     const auto rows = next_rows();
     auto row = rows.begin();
     for (; row != rows.end() && !handlers_.is_batch_full(); ++row) {
-      const auto partition = open_partition_of(*row);
+      const auto partition = sendable_partition_of(*row);
       if (!partition) break;
       // The receiver makes a dead letter of a key that no entity can have.
       send(*partition, key_of(*row));
     }
 
     // Fewer rows than were asked for mean that the table has no more.
-    if (row == rows.end() && rows.size() < procedure_step_items_max)
+    if (row == rows.end() && rows.size() < procedure_items_max)
       return end_fan_out(/*is_complete=*/true);
     if (row != rows.begin()) procedure_.setAfter(data_of(*std::prev(row)));
-    continue_after(0);
+    continue_after(/*delay_ms=*/0);
   }
 
   /// Sends the messages of a tenth of a second, and then pauses for as long as the rate requires.
@@ -254,8 +262,9 @@ class procedure_step {
     constexpr std::size_t envelope_bytes = 256;  // An estimate for a message without its body.
     const auto fitting =
         environment_.limits().message_bytes / (stored_.getBody().size() + envelope_bytes) + 1;
-    const auto count = std::clamp(procedure_.getRatePerSecond() / 10, 1.0,
-                                  static_cast<double>(std::min(fitting, procedure_step_items_max)));
+    constexpr double firings_per_second = 10;
+    const auto count = std::clamp(procedure_.getRatePerSecond() / firings_per_second, 1.0,
+                                  static_cast<double>(std::min(fitting, procedure_items_max)));
     const auto kind = kind_prefix(receiver().name);
     const auto prefix = kind + std::string{text_of(stored_.getReceiver().getKey())};
     const auto page = scan_keys(records_.records(), prefix, {procedure_.getSlot(), cursor()},
@@ -272,6 +281,8 @@ class procedure_step {
         static_cast<std::int64_t>(std::ceil(std::min(pause_ms, broadcast_pause_ms_max))));
   }
 
+  // -- Ending effects and requests
+
   /// Abandons an effect whose deadline has come.
   void end_effect() {
     records_.erase(section::procedure, name_);
@@ -282,19 +293,19 @@ class procedure_step {
   /// Applies the operator's park rules to the next pending effects.
   void park_effects() {
     handlers_.outcomes().note_reclaiming();
-    const auto effects = records_.names(section::sent, "", cursor(), procedure_step_items_max);
+    const auto effects = records_.names(section::sent, "", cursor(), procedure_items_max);
     if (effects.empty()) {
       records_.erase(section::procedure, name_);
       return;
     }
 
-    // Effects may be large, so the step also ends once it has read enough bytes.
+    // Effects may be large, so the firing also ends once it has read enough bytes.
     auto each = effects.begin();
     for (std::size_t read_bytes = 0;
          each != effects.end() && read_bytes < environment_.limits().message_bytes; ++each)
       read_bytes += handlers_.effects().apply_park_rules(effect_of_sent(*each));
     procedure_.setAfter(data_of(*std::prev(each)));
-    continue_after(0);
+    continue_after(/*delay_ms=*/0);
   }
 
   /// Calls `visit` with the next `count_max` names of `part` that start with `prefix`. Then stores
@@ -311,14 +322,14 @@ class procedure_step {
       return;
     }
     if (each != names.begin()) procedure_.setAfter(data_of(*std::prev(each)));
-    continue_after(0);
+    continue_after(/*delay_ms=*/0);
   }
 
   /// Sends a cancellation or an abandonment after each request that a flow's step still awaits.
   void cancel_sends() {
     const auto owner = owner_at(stored_.getSender());
     const auto end = note_prefix(owner, stored_.getStep(), stored_.getPosition() + 1ull);
-    walk(section::awaited, owner + sortable_hex(stored_.getStep()), procedure_step_items_max,
+    walk(section::awaited, owner + sortable_hex(stored_.getStep()), procedure_items_max,
          [&](const std::string& note) {
            if (note >= end) return;  // The step has made this send after the cancellation.
            if (procedure_.getKind() == Job::Kind::ABANDON_SENDS)
@@ -331,7 +342,7 @@ class procedure_step {
   /// Cancels the effects of a flow's step. Takes few at a time, because each may be as large as a
   /// batch.
   void cancel_effects() {
-    walk(section::sent, owner_at(stored_.getSender()), procedure_step_items_max / 32,
+    walk(section::sent, owner_at(stored_.getSender()), procedure_costly_items_max,
          [&](const std::string& sent) {
            const stored_message effect{records_.get(section::effect, effect_of_sent(sent))};
            const bool is_cancelled = effect->getStep() == stored_.getStep() &&
@@ -351,7 +362,7 @@ class procedure_step {
 
   /// Takes few requests at a time, because each may run a handler.
   void close_requests() {
-    walk(section::request, owner_at(stored_.getSender()), procedure_step_items_max / 32,
+    walk(section::request, owner_at(stored_.getSender()), procedure_costly_items_max,
          [&](const std::string& name) {
            // The procedure's field `name` holds the id of the request that it spares.
            const stored_message request{records_.get(section::request, name)};
@@ -372,6 +383,8 @@ class procedure_step {
 };
 
 }  // namespace
+
+// -- Starting procedures
 
 void start_fan_out(outbox& records, std::uint64_t table, const outbox::message_filler& fill) {
   queue_table_procedure(records, table, Job::Kind::FAN_OUT, fill);
@@ -502,9 +515,9 @@ std::string resume_procedure_name(std::string_view owner) {
 }
 
 bool run_procedure(dispatcher& handlers, std::string_view name, StoredMessage::Reader procedure) {
-  procedure_step step{handlers, name, procedure};
-  if (!step.can_send()) return false;
-  step.run();
+  procedure_firing firing{handlers, name, procedure};
+  if (!firing.can_send()) return false;
+  firing.run();
   return true;
 }
 

@@ -96,6 +96,8 @@ void update_tally(work_tally& tally, const hidden_key& key, std::optional<std::s
 
 }  // namespace
 
+// -- The schedule of timers, procedures and expiries
+
 void schedule::put(std::string_view name, std::int64_t due_ms, std::size_t bytes) {
   erase(name);
   const auto added =
@@ -148,6 +150,8 @@ std::optional<std::int64_t> schedule::next_wake_ms() const {
   return queue_.empty() ? std::nullopt : std::optional{queue_.begin()->first};
 }
 
+// -- Load and admission
+
 const effect_queue* work_index::driven_queue(const partition_work& work,
                                              std::string_view destination) {
   const auto found = work.effects.find(destination);
@@ -195,6 +199,8 @@ void work_index::count_opened(std::uint32_t partition, std::string_view entity) 
     if (work.is_driven) effect_admission_.count_opened(entity);
   });
 }
+
+// -- Following the records
 
 void work_index::reset(std::uint32_t partition) {
   with(partition, [this](partition_work& work) {
@@ -275,7 +281,7 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
       update_tally(work.tally, key, value);
       return false;
     case section::request:
-      // A request that has closed makes room for another one (flow_admission.hpp).
+      // A request that has closed lets the entity type admit another one (flow_admission.hpp).
       if (!value) {
         const auto entity = key.name.substr(0, key.name.find('\0'));
         work.admission.count_closed(entity);
@@ -357,6 +363,8 @@ void work_index::update_kept_message(partition_work& work, std::string_view name
   work.kept_messages[std::string{channel}].emplace(number, *value);
   kept_bytes_ += value->size();
 }
+
+// -- Queries
 
 /// The result must have no gap, because the receiver ignores every message that is older than the
 /// last one that it has handled. Suppose that node b becomes the leader while message 7 waits, and

@@ -4,12 +4,21 @@
 // | cause | function | the addresses are released |
 // |---|---|---|
 // | deadline passed, or a peer wins | release_and_step_down() | at once |
-// | planned, without a successor | release_and_step_down(planned) | while draining |
+// | planned, without a successor | release_and_step_down(release_kind::planned) | while draining |
 // | handover that must not overlap | release_and_hand_over() | while draining |
 // | any other handover | hand_over_while_serving() | once the successor is active |
 //
 // *Draining* means that the node still extends the deadline while it releases the addresses, so
 // that the deadline does not cut a slow release short. Every way ends in finish().
+//
+// The role is in one of four phases, and is_stepping_down() is true in all but the first:
+//
+// | phase | recognized by | extends the deadline | left by |
+// |---|---|---|---|
+// | serving | none of the below | yes | any of the four ways |
+// | handing over | `successor_` is set | yes | the successor's activation, or a timeout |
+// | draining | `draining_` | yes | finish(), or a higher-ranked active peer |
+// | ending | is_ending() | no | finish() |
 //
 // view() is this node's record of the group (group_tracker.hpp). The *workload* is what the node
 // runs because it is active, such as the operator's hook `active`. A node is *reluctant* if it
@@ -41,12 +50,20 @@ constexpr int lone_hold_timeouts = 10;
 /// How long a node that could not add the addresses leaves the next takeover to its peers.
 constexpr std::chrono::seconds pause_after_failed_acquire{1};
 
+/// Whether the node gives up the addresses because it must, or by its own choice.
+enum class release_kind {
+  forced,   ///< Another node may be active, so the hold deadline is not extended any more.
+  planned,  ///< The node drains: it extends the hold deadline until the release has completed.
+};
+
 class active_actor final : public role_base {
  public:
   active_actor(caf::actor_config& config, role_args args)
       : role_base(config, std::move(args), message::FailoverRole::ACTIVE) {}
 
  private:
+  // -- Handlers
+
   caf::behavior make_role_behavior() override {
     // Record the activation, and clear what only a node that waits to take over needs.
     started_at_ = now();
@@ -73,7 +90,7 @@ class active_actor final : public role_base {
       const bool has_previous_given_way = handoff().handed_over && !view().previous.graceful;
       group().on_activation({epoch(), view().previous, has_previous_given_way});
     }
-    view().previous = {node().id, epoch(), false};
+    view().previous = {.node = node().id, .epoch = epoch(), .graceful = false};
     acquire_addresses();
 
     // role_base handles the heartbeats, and the messages of the supervisor.
@@ -233,6 +250,8 @@ class active_actor final : public role_base {
     vip().announce();
   }
 
+  // -- Adding and announcing the addresses
+
   void acquire_addresses() {
     vip().acquire(held_until_, handle(), std::bind_front(&active_actor::on_acquired, this));
   }
@@ -284,6 +303,8 @@ class active_actor final : public role_base {
     });
   }
 
+  // -- Stepping down
+
   bool workload_keeps_failing() {
     const auto& workload = view().local.workload;
     return workload.epoch == epoch() && workload.state == workload_state::keeps_failing;
@@ -310,24 +331,24 @@ class active_actor final : public role_base {
   }
 
   /// Releases the virtual IPs and then transitions to `next`. Notifies the peers immediately, so
-  /// that the takeover need not wait for a timeout. If `planned` is true, the node keeps extending
-  /// the hold deadline during the release.
-  void release_and_step_down(role next, std::string reason, bool planned = false) {
+  /// that the takeover need not wait for a timeout.
+  void release_and_step_down(role next, std::string reason,
+                             release_kind kind = release_kind::forced) {
     if (is_ending() || draining_) return;
-    if (planned)
+    if (kind == release_kind::planned)
       draining_ = true;
     else
       begin_ending();
-    vip().release(handle(),
-                  [this, next, planned, reason = std::move(reason)](const status& released) {
-                    on_released(next, reason, planned, released);
-                  });
+    vip().release(handle(), [this, next, kind, reason = std::move(reason)](const status& released) {
+      on_released(next, reason, kind, released);
+    });
   }
 
   /// Completes release_and_step_down(), once the release of the addresses has the result
   /// `released`.
-  void on_released(role next, const std::string& reason, bool planned, const status& released) {
-    if (released && planned) view().previous.graceful = !has_local_fault();
+  void on_released(role next, const std::string& reason, release_kind kind,
+                   const status& released) {
+    if (released && kind == release_kind::planned) view().previous.graceful = !has_local_fault();
 
     // Release the lease only if the addresses were removed. Otherwise a peer could add the
     // addresses too.
@@ -349,6 +370,8 @@ class active_actor final : public role_base {
       broadcast_heartbeat(farewell::leaving);
     finish(next, reason, released);
   }
+
+  // -- The hold deadline
 
   /// Steps down if the hold deadline has passed, because another node may be active by then.
   /// Message handlers call this function first. Returns true if the role is ending. A draining node
@@ -384,6 +407,8 @@ class active_actor final : public role_base {
         group().selector_name.empty() && view().contenders(now(), lone_hold).empty();
     return now() + (is_alone ? lone_hold : timeout);
   }
+
+  // -- Handing over to a successor
 
   /// Asks `successor` to take over, and then continues in the role `next`.
   void hand_over_to(node_id successor, role next, const std::string& reason) {
@@ -428,7 +453,7 @@ class active_actor final : public role_base {
       if (is_ending() || handover_generation_ != generation) return;
       successor_ = {};
       if (next == role::ineligible)
-        release_and_step_down(next, reason, /*planned=*/true);
+        release_and_step_down(next, reason, release_kind::planned);
       else
         check_eligibility();  // The conditions may have changed during the handover.
     });
@@ -455,10 +480,12 @@ class active_actor final : public role_base {
     if (is_stepping_down()) return;
     const auto successor = best_successor(kind);
     if (successor.is_none())
-      release_and_step_down(next, reason, /*planned=*/true);
+      release_and_step_down(next, reason, release_kind::planned);
     else
       hand_over_to(successor, next, reason);
   }
+
+  // -- Reasons to give way
 
   /// Returns true if `peer` is active and has a higher-ranked claim than this node.
   bool is_outranked_by(node_id from, const tracked_peer& peer) {

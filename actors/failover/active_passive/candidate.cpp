@@ -7,7 +7,8 @@
 // Any failure ends in abandon_candidacy().
 //
 // view() is this node's record of the group (group_tracker.hpp), and takeover() applies
-// takeover_rules.hpp to that record. handoff() is what the previous role has passed on.
+// takeover_rules.hpp to that record. handoff() is what the previous role has passed on. The
+// *granters* are the nodes that vote on the lease, and to *fence* a peer is to stop it by force.
 #include "actors/failover/active_passive/candidate.hpp"
 
 #include <caf/actor_system.hpp>
@@ -25,6 +26,8 @@ class candidate_actor final : public role_base {
       : role_base(config, std::move(args), message::FailoverRole::CANDIDATE) {}
 
  private:
+  // -- Handlers
+
   caf::behavior make_role_behavior() override {
     started_at_ = now();
     progress_at_ = started_at_;
@@ -166,12 +169,10 @@ class candidate_actor final : public role_base {
     if (is_candidate && peer.hears_this_node) rival_campaigned_at_ = now();
 
     // Without a lease, two candidates would wait for each other's consent forever. So this node
-    // gives up if the peer precedes it in the takeover order, that is, if its rank among the two is
-    // 1.
+    // gives up if the peer precedes it in the takeover order.
     const bool awaits_consent = std::ranges::count(unaccounted_, from) > 0;
     const bool is_deadlocked = is_candidate && !peer.left_at && !tally_ && awaits_consent;
-    if (is_deadlocked &&
-        rules::rank(own_contender(), {{peer.priority, from, peer.is_reluctant}}) == 1) {
+    if (is_deadlocked && is_preceded_by(from, peer)) {
       abandon_candidacy(node().name_of(from) + " is a higher-ranked candidate");
       return;
     }
@@ -190,6 +191,8 @@ class candidate_actor final : public role_base {
   void on_conditions_changed() override { check_eligibility(); }
 
   void on_handover_command() override { defer_to_next_role(local_message{handover_command{}}); }
+
+  // -- The steps of the candidacy
 
   /// Takes the next step, if any is possible: fences a peer, or becomes active.
   void advance() {
@@ -220,12 +223,18 @@ class candidate_actor final : public role_base {
     }
   }
 
+  /// Returns true if the peer `id` comes before this node in the takeover order. A node's rank is
+  /// the number of nodes that precede it.
+  bool is_preceded_by(node_id id, const tracked_peer& peer) {
+    return rules::rank(own_contender(), {{peer.priority, id, peer.is_reluctant}}) == 1;
+  }
+
   /// Returns an epoch above all those that the granters of a lost majority may have granted, so
   /// that fencing tokens grow across a forced recovery.
   understudy::epoch lowest_epoch() {
     constexpr std::uint64_t epochs_per_recovery = 1'000'000'000;
     const auto cluster = node().view();
-    const auto* row = cluster->find_assignment(group().name, 0);
+    const auto* row = cluster->find_assignment(group().name, /*partition=*/0);
     return {row == nullptr ? 0 : row->recoveries * epochs_per_recovery};
   }
 

@@ -51,6 +51,8 @@ class passive_actor final : public role_base {
       : role_base(config, std::move(args), message::FailoverRole::PASSIVE) {}
 
  private:
+  // -- Handlers
+
   caf::behavior make_role_behavior() override {
     was_selected_ = view().local.selection.selected;
     // The heartbeat timeout starts anew, so that a node that has just given up leaves its peers a
@@ -97,7 +99,8 @@ class passive_actor final : public role_base {
     if (!view().local.selection.selected) return;
 
     // A sender that has released the addresses need not be fenced (takeover_rules.hpp).
-    view().previous.merge({from.node, from.epoch.previous(), handover.getGraceful()});
+    view().previous.merge(
+        {.node = from.node, .epoch = from.epoch.previous(), .graceful = handover.getGraceful()});
     if (handover.getReleased()) view().peers[from.node].open_claim.reset();
 
     role_handoff handoff;
@@ -122,6 +125,8 @@ class passive_actor final : public role_base {
     }
     schedule_takeover_check();
   }
+
+  // -- The takeover timer
 
   void check_takeover() {
     if (!view().local.selection.selected) return;
@@ -229,6 +234,8 @@ class passive_actor final : public role_base {
     return until;
   }
 
+  // -- Preempting the active node
+
   /// Returns true if the group would be better off with this node than with the node `active`.
   bool is_preferable_to(node_id active) {
     if (active.is_none() || !view().local.selection.selected) return false;
@@ -262,6 +269,8 @@ class passive_actor final : public role_base {
     handover_requested_at_ = time;
     send_to<message::HandoverRequest>(active, view().highest_epoch, [](auto) {});
   }
+
+  // -- Eligibility, and the probe for an address conflict
 
   void check_eligibility() {
     if (const auto problem = view().ineligible_reason(); !problem.empty())

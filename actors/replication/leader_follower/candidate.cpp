@@ -38,7 +38,7 @@ void campaign(candidate_actor* self);
 
 caf::behavior candidate(candidate_actor* self) {
   self->attach_log();
-  self->announce_leader({});
+  self->announce_leader(node_id{});
 
   // The rival handlers make the candidate step down for a leader or a newer epoch.
   dispatch_table table{rival_handlers(self)};
@@ -79,8 +79,9 @@ void handle_vote_reply(candidate_actor* self, message::VoteReply::Reader reply,
     // Adopt the newer epoch. Otherwise a voter with a higher epoch and a shorter log would reject
     // this candidate forever.
     self->state.current_phase = candidate_state::phase::pre_vote;
-    self->store_vote({from.epoch, {}}, [] {});
-    return self->transition_to(role::follower, self->name_of(from.node) + " has a newer epoch");
+    self->store_vote({.epoch = from.epoch, .candidate = {}}, [] {});
+    self->transition_to(role::follower, self->name_of(from.node) + " has a newer epoch");
+    return;
   }
 
   // Ignore a vote requested before this node lost its disk. That election may have used the same
@@ -105,14 +106,17 @@ void handle_vote_reply(candidate_actor* self, message::VoteReply::Reader reply,
   // Once enough voters agree, a pre-vote leads to the vote, and a vote to the leadership.
   const bool voter_certain = !reply.getUncertain();
   if (!s.tally.grant(from.node, voter_certain)) return;
-  if (in_pre_vote) return campaign(self);
-  if (s.own_vote_durable) become_leader(self);
+  if (in_pre_vote)
+    campaign(self);
+  else if (s.own_vote_durable)
+    become_leader(self);
 }
 
 /// Serves the reads that need no leader, and tells the client of any other batch to look elsewhere.
 void handle_submit(candidate_actor* self, const frame& f, const sender& from) {
   if (try_proxy(*self, f, from)) return;
-  if (!follower_reads::try_enqueue(self, self->state.reads, f, from)) redirect(*self, f, from, {});
+  if (!follower_reads::try_enqueue(self, self->state.reads, f, from))
+    redirect(*self, f, from, /*leader=*/node_id{});
 }
 
 void proxy_open_session(candidate_actor* self, const frame& f, const sender& from) {
@@ -143,7 +147,10 @@ std::string describe_wait_of_only_voter(candidate_actor* self);
 
 /// Starts a pre-vote as soon as the read lease that this replica granted to a leader has expired.
 void campaign_after_lease(candidate_actor* self) {
-  if (!self->has_granted_lease()) return start_pre_vote(self);
+  if (!self->has_granted_lease()) {
+    start_pre_vote(self);
+    return;
+  }
   self->after(self->store().lease_granted_until - self->now(), [self] {
     if (!self->is_ending()) campaign_after_lease(self);
   });
@@ -152,15 +159,19 @@ void campaign_after_lease(candidate_actor* self) {
 /// Starts the pre-vote phase: asks whether the voters would elect this node in the next epoch.
 void start_pre_vote(candidate_actor* self) {
   if (const auto reason = describe_wait_of_only_voter(self); !reason.empty()) {
-    self->announce_leader({}, reason);
-    return schedule_retry(self);
+    self->announce_leader(node_id{}, reason);
+    schedule_retry(self);
+    return;
   }
 
   // The only voter of a group needs nobody else's pre-vote.
   auto& s = self->state;
   s.current_phase = candidate_state::phase::pre_vote;
   s.tally = rules::vote_tally{self->configuration().voters()};
-  if (s.tally.grant(self->node().id, is_vote_certain(self))) return campaign(self);
+  if (s.tally.grant(self->node().id, is_vote_certain(self))) {
+    campaign(self);
+    return;
+  }
 
   // Ask the voters. Also ask for their recovery states, to explain why an election cannot succeed.
   schedule_retry(self);
@@ -198,8 +209,10 @@ void campaign(candidate_actor* self) {
     // such request, or if it is too old, request the votes now.
     const bool in_time = are_votes_current(self);
     if (!in_time) current.tally = rules::vote_tally{self->configuration().voters()};
-    if (current.tally.grant(self->node().id, is_vote_certain(self))) return become_leader(self);
-    if (!in_time) request_votes(self, /*pre_vote=*/false);
+    if (current.tally.grant(self->node().id, is_vote_certain(self)))
+      become_leader(self);
+    else if (!in_time)
+      request_votes(self, /*pre_vote=*/false);
   });
 
   // In a transfer, the voters write their votes in parallel with this node.
@@ -210,7 +223,10 @@ void campaign(candidate_actor* self) {
 void become_leader(candidate_actor* self) {
   ensure(self->state.own_vote_durable);
   const auto& votes = self->state.tally;
-  if (votes.has_certain_majority()) return self->transition_to(role::leader, self->start_reason());
+  if (votes.has_certain_majority()) {
+    self->transition_to(role::leader, self->start_reason());
+    return;
+  }
 
   // Without a majority of certain votes, the log may lack committed entries. The operator reads the
   // warning in the event that announces the new leader.
@@ -303,9 +319,10 @@ std::vector<std::string> nodes_to_confirm_view(const node_context& node) {
   const auto view = node.view();
   // A node has confirmed the view if it has reported some version, and no higher one than this
   // node's.
-  const auto silent = node.views->nodes_behind(1, node.id);
+  constexpr std::uint64_t first_version = 1;
+  const auto silent = node.views->nodes_behind(first_version, node.id);
   const auto not_ahead = node.views->nodes_behind(view->version + 1, node.id);
-  const auto voters = view->replicas_of(metadata_group_name, 0);
+  const auto voters = view->replicas_of(metadata_group_name, /*partition=*/0);
   std::vector<std::string> names;
   std::size_t confirming_voters = 0;
   for (const auto& each : view->nodes) {

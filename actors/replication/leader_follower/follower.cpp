@@ -2,7 +2,7 @@
 //
 // An append request takes this path:
 // 1. follow() adopts the sender's epoch (Raft's term), and restarts the election timer.
-// 2. admit_entries() checks that the disk and the memory have room.
+// 2. admit_entries() checks that the disk and the memory have space for the entries.
 // 3. append_or_reject() runs Raft's consistency check, and appends the entries.
 // 4. on_log_matched() advances the commit index.
 // 5. on_durable() acknowledges the entries once they are on disk.
@@ -10,7 +10,9 @@
 // A *round* is the number of one of the leader's heartbeat broadcasts, which replies echo
 // (lease.hpp). A *witness* is a voter that stores no records. An idle group *quiesces*: its leader
 // stops sending heartbeats. A replica that has lost data does not count toward quorums until it has
-// caught up and the leader *admits* it (recovery_state.hpp).
+// caught up and the leader *admits* it (recovery_state.hpp). A *salvaged* vote comes from a log
+// that was set aside because it had *diverged*, that is, had committed entries that the leader
+// lacks.
 #include "actors/replication/leader_follower/follower.hpp"
 
 #include "actors/replication/leader_follower/election/election_timer.hpp"
@@ -105,7 +107,10 @@ void handle_append(follower_actor* self, const frame& f, const sender& from) {
   opened_frame opened{f};
   const auto request = opened.body<message::AppendRequest>();
   const auto content = log_appender::read_request(request, f);
-  if (!content) return report_dropped(self->node(), f, "malformed");
+  if (!content) {
+    report_dropped(self->node(), f, "malformed");
+    return;
+  }
   if (!follow(self, from)) return;
   record_leader_status(self, request);
 
@@ -165,7 +170,7 @@ bool follow(follower_actor* self, const sender& leader) {
   }
 
   // Enter the sender's epoch, and tell the local clients about a new leader.
-  if (leader.epoch > self->epoch()) adopt_epoch(self, {leader.epoch, {}});
+  if (leader.epoch > self->epoch()) adopt_epoch(self, {.epoch = leader.epoch, .candidate = {}});
   if (self->leader() != leader.node) {
     self->state.log_matched = false;
     self->announce_leader(leader.node);
@@ -187,7 +192,7 @@ void adopt_epoch(follower_actor* self, const vote& new_vote, std::function<void(
   // The next leader numbers its heartbeat rounds from 1. Echoing a round number of the former
   // leader would confirm rounds that this follower never received.
   s.round = 0;
-  self->announce_leader({});
+  self->announce_leader(node_id{});
 }
 
 /// Stores what an append request says about the leader and about this replica's place in the group.
@@ -238,18 +243,20 @@ bool admit_entries(follower_actor* self, const log_appender::append_request& req
 void append_or_reject(follower_actor* self, const log_appender::append_request& request,
                       node_id leader) {
   const auto& store = self->store();
-  const auto verdict =
+  const auto match =
       rules::match_previous(*store.log, request.previous, request.previous_epoch, store.commit);
 
   // The leader lacks an entry that this replica has committed, so the whole log is in doubt.
-  if (verdict.diverged)
-    return truncation_journal::handle_divergence(self, store.log->first_index());
+  if (match.diverged) {
+    truncation_journal::handle_divergence(self, store.log->first_index());
+    return;
+  }
 
   // The logs differ at the previous entry. The hint tells the leader where to try next.
-  if (!verdict.accepted) {
+  if (!match.accepted) {
     track_catch_up(self, request.commit);
-    return log_appender::send_rejection(self, leader, verdict.hint, request.round,
-                                        /*disk_full=*/false);
+    log_appender::send_rejection(self, leader, match.hint, request.round, /*disk_full=*/false);
+    return;
   }
 
   // The logs match up to the previous entry, so the new entries continue the local log.
@@ -302,10 +309,12 @@ bool can_quiesce(follower_actor* self, const log_appender::append_request& conte
                  log_index verified) {
   const auto& store = self->store();
   const auto last = store.log->last_index();
-  const bool committed = content.commit == last && store.commit == last && store.applied == last &&
-                         store.log->durable_index() == last;
-  return content.quiesce && content.entries.empty() && verified == last && committed &&
-         store.recovery.counts_for_quorum() && election_timer::can_quiesce(self);
+  const bool is_requested = content.quiesce && content.entries.empty();
+  const bool has_same_log = verified == last && content.commit == last;
+  const bool has_no_work =
+      store.commit == last && store.applied == last && store.log->durable_index() == last;
+  return is_requested && has_same_log && has_no_work && store.recovery.counts_for_quorum() &&
+         election_timer::can_quiesce(self);
 }
 
 // -- Elections
@@ -321,27 +330,32 @@ void handle_vote_request(follower_actor* self, message::VoteRequest::Reader requ
   };
 
   // A replica that may have forgotten its vote or its entries could elect the wrong leader.
-  if (self->state.diverged || !self->store().recovery.can_vote() ||
-      !rollback_detector::check_local_disk(self, request.getDurablePositions()))
-    return reply(false);
+  const bool may_vote = !self->state.diverged && self->store().recovery.can_vote();
+  if (!may_vote || !rollback_detector::check_local_disk(self, request.getDurablePositions())) {
+    reply(/*is_granted=*/false);
+    return;
+  }
 
   // A read lease is a promise to elect nobody else. A transfer overrides it, because the holder of
   // the lease has asked for the election. A pre-vote changes no state.
   const bool lease_granted = self->has_granted_lease() && !request.getTransfer();
   if (request.getPreVote()) {
     const bool has_leader = election_timer::is_leader_alive(self, from.node) || lease_granted;
-    return reply(rules::should_grant_pre_vote(self->epoch(), self->log_end(), has_leader, ballot));
+    reply(rules::should_grant_pre_vote(self->epoch(), self->log_end(), has_leader, ballot));
+    return;
   }
 
   // A real vote goes to at most one candidate per epoch, whose log must be at least as new.
   election_timer::unquiesce(self);
-  if (ballot.epoch < self->epoch() || lease_granted) return reply(false);
-  if (rules::should_grant_vote(self->log().vote(), self->log_end(), ballot))
-    return grant_vote(self, ballot);
-
-  // A refusal still enters the newer epoch, so that the former leader is rejected from now on.
-  if (ballot.epoch > self->epoch()) adopt_epoch(self, {ballot.epoch, {}});
-  reply(false);
+  if (ballot.epoch < self->epoch() || lease_granted) {
+    reply(/*is_granted=*/false);
+  } else if (rules::should_grant_vote(self->log().vote(), self->log_end(), ballot)) {
+    grant_vote(self, ballot);
+  } else {
+    // This refusal still enters the newer epoch, so that the former leader is rejected from now on.
+    if (ballot.epoch > self->epoch()) adopt_epoch(self, {.epoch = ballot.epoch, .candidate = {}});
+    reply(/*is_granted=*/false);
+  }
 }
 
 /// Campaigns at once, because the leader transfers its leadership (Raft thesis, 3.10).
@@ -363,7 +377,7 @@ void grant_vote(follower_actor* self, const rules::ballot& request) {
   const auto on_vote_durable = [self, request] {
     // A newer epoch may have begun during the write, which makes the vote obsolete.
     if (self->epoch() != request.epoch) return;
-    send_vote_reply(self, request, false, true);
+    send_vote_reply(self, request, /*pre_vote=*/false, /*granted=*/true);
     if (!self->is_ending()) election_timer::reset(self);
   };
 
@@ -477,7 +491,7 @@ void restore_salvaged_vote(follower_actor* self) {
 /// show it.
 void add_leader_silence(follower_actor* self, replica_facts& facts) {
   const auto silence = self->now() - self->state.last_contact;
-  if (self->leader().is_none() || election_timer::is_leader_alive(self, {})) return;
+  if (self->leader().is_none() || election_timer::is_leader_alive(self, node_id{})) return;
   facts.leaderless_for = silence;
 }
 

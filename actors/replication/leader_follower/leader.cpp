@@ -108,12 +108,16 @@ void handle_submit_batch(leader_actor* self, const frame& encoded, const sender&
   opened_frame opened{encoded};
   if (const auto batch = opened.body<message::SubmitBatch>(); redirects(self, batch)) {
     whole_batch slice{batch, from};
-    return execute_slice(self, slice);
+    execute_slice(self, slice);
+    return;
   }
 
   // The scheduler executes the batch in slices, between which the leadership may end.
   self->state.requests.submit(*self, encoded, from, [self](request_slice& slice) {
-    if (self->is_ending() || redirects(self, slice.batch())) return abandon_batch(self, slice);
+    if (self->is_ending() || redirects(self, slice.batch())) {
+      abandon_batch(self, slice);
+      return;
+    }
     self->state.quiescence.unquiesce();
     execute_slice(self, slice);
   });
@@ -133,8 +137,12 @@ void handle_open_session(leader_actor* self, message::OpenSession::Reader reques
 void handle_read_index(leader_actor* self, message::ReadIndex::Reader request, const sender& from) {
   const auto commit = self->store().commit;
   const auto index = std::max(commit, self->state.epoch_start_index);
+  const envelope head{.from = {self->node().id, self->group().replica},
+                      .to = from.actor,
+                      .epoch = self->epoch(),
+                      .may_overtake = true};
   const auto reply_frame = make_frame<message::ReadIndexReply>(
-      {0, {self->node().id, self->group().replica}, from.actor, self->epoch(), /*overtakes=*/true},
+      head,
       [&](message::ReadIndexReply::Builder reply) {
         reply.setNonce(request.getNonce());
         reply.setTimeMillis(self->group_time_ms());
@@ -142,12 +150,15 @@ void handle_read_index(leader_actor* self, message::ReadIndex::Reader request, c
       },
       /*words=*/8);
   self->state.pipeline.enqueue_reply(
-      {index, 0, from.reply_address(), {reply_frame}, acknowledgement::quorum});
+      {index, /*round=*/0, from.reply_address(), {reply_frame}, acknowledgement::quorum});
 }
 
 /// Runs the handlers for a part of a client's batch, and queues the reply until it may be sent.
 void execute_slice(leader_actor* self, request_slice& slice) {
-  if (slice.batch().getReads() != message::ReadMode::LEADER) return handle_reads(self, slice);
+  if (slice.batch().getReads() != message::ReadMode::LEADER) {
+    handle_reads(self, slice);
+    return;
+  }
 
   // The batch calls `flush_entry` when its entry is full, and continues at the returned index.
   auto& s = self->state;
@@ -176,18 +187,18 @@ void handle_reads(leader_actor* self, request_slice& slice) {
   if (batch.getReads() == message::ReadMode::LOCAL && has_applied) {
     const auto as_of = store.staleness.as_of();
     const auto age = as_of ? std::optional{self->now() - *as_of} : std::nullopt;
-    return s.pipeline.enqueue_reply(
-        {{},
-         0,
-         from.reply_address(),
+    // The reply waits neither for a commit nor for a round of heartbeats.
+    s.pipeline.enqueue_reply(
+        {/*index=*/{}, /*round=*/0, from.reply_address(),
          follower_reads::execute_reads(self, slice, age, self->group_time_ms())});
+    return;
   }
 
   // Any other read also sees uncommitted writes, including those of the open batch. Its reply
   // therefore waits until the last of them is committed.
   const auto last = self->log().last_index();
   const auto index = s.batch->empty() ? last : last.next();
-  s.pipeline.enqueue_reply({index, 0, from.reply_address(),
+  s.pipeline.enqueue_reply({index, /*round=*/0, from.reply_address(),
                             follower_reads::execute_reads(self, *s.uncommitted, slice, index),
                             acknowledgement::quorum});
 }
@@ -215,7 +226,8 @@ void handle_append_reply(leader_actor* self, message::AppendReply::Reader reply,
   switch (replicator::handle_append_reply(self, reply, from)) {
     case replicator::reply_effect::none: return;
     case replicator::reply_effect::newer_epoch:
-      return self->transition_to(role::follower, self->name_of(from.node) + " has a newer epoch");
+      self->transition_to(role::follower, self->name_of(from.node) + " has a newer epoch");
+      return;
     case replicator::reply_effect::advanced: break;
   }
 
@@ -463,7 +475,8 @@ std::optional<periodic_task_result> run_periodic_task(leader_actor* self,
 void schedule_key_expiry(leader_actor* self) {
   const std::chrono::seconds lifetime{self->group().limits.idempotency_seconds};
   const bool holds_many = self->store().sessions.keys().bytes() > replica_share_bytes;
-  self->after(holds_many ? 1s : std::min<duration>(lifetime, 1min), [self] {
+  const duration interval = holds_many ? 1s : std::min<duration>(lifetime, 1min);
+  self->after(interval, [self] {
     if (self->is_ending()) return;
     schedule_key_expiry(self);
 
@@ -476,7 +489,7 @@ void schedule_key_expiry(leader_actor* self) {
     if (const auto limits = s.pipeline.current_limits(); limits.disk_full || limits.stopping)
       return;
     s.quiescence.unquiesce();
-    s.pipeline.propose({});
+    s.pipeline.propose(entry_content{});
   });
 }
 
@@ -491,7 +504,10 @@ void schedule_time_check(leader_actor* self) {
     const auto& node = self->node();
     const auto ahead = std::chrono::milliseconds{self->group_time_ms() - node.cluster_time_ms()};
     const auto& service = self->group().service.name();
-    if (ahead < 1min || service == metadata_group_name) return;
+    constexpr auto tolerated_lead = 1min;
+    if (ahead < tolerated_lead || service == metadata_group_name) return;
+
+    // The finding expires by itself unless the next check renews it.
     const auto lead = std::chrono::duration_cast<std::chrono::seconds>(ahead);
     node.notices->replace("time of " + service,
                           {findings::group_time_is_ahead({node.name}, service, lead)},

@@ -69,6 +69,8 @@ class hook_runner final : public node_actor {
   }
 
  private:
+  // -- Handlers
+
   void on_check_changed(const check_changed& change) {
     node().ports.log->write(
         severity::event, "check " + change.target + " is " + understudy::to_string(change.state) +
@@ -121,6 +123,8 @@ class hook_runner final : public node_actor {
     await_retry();
   }
 
+  // -- Running the hooks of the roles
+
   /// Starts the hook that is due, and reports the state.
   void proceed() {
     // A shutdown does not wait for the retry of a failed hook.
@@ -156,6 +160,8 @@ class hook_runner final : public node_actor {
       await_retry();  // The timer may have fired early.
     });
   }
+
+  // -- Reporting
 
   template <class Message>
   void tell_group(Message message) {
@@ -270,8 +276,7 @@ class hook_runner final : public node_actor {
     // The hook `active` is the group's workload, by which it decides whether to give way.
     if (!guard_.hooks.contains(hook_kind::active)) return;
     tell_group(hook_progress{active_runs_, schedule_.running() == hook_kind::active});
-    if (wanted->kind == hook_kind::active)
-      tell_group(workload_changed{wanted->epoch, schedule_.state(), text});
+    if (wants_active) tell_group(workload_changed{wanted->epoch, schedule_.state(), text});
   }
 
   std::string group_name_;
@@ -287,6 +292,8 @@ class hook_runner final : public node_actor {
   /// succeeds.
   std::optional<std::string> lasting_error_;
 };
+
+// -- Connecting the runner to a group
 
 /// The probe of the lease file costs one sync, so it is much rarer than a heartbeat: once per
 /// second with the profile `local`.

@@ -20,6 +20,8 @@
 
 namespace understudy::raft::rules {
 
+// -- The leader order
+
 namespace {
 
 /// Appends nodes of equal priority to `out`, in the permutation that the partition number selects.
@@ -56,9 +58,11 @@ std::vector<node_id> leader_order(std::uint32_t partition, const std::vector<nod
 
   // A stable sort by the stronger criteria keeps the rotation as the tie-breaker.
   std::ranges::stable_sort(order, {}, [&](node_id node) {
-    return std::tuple{assigned.departure_of(node), -std::int64_t{priority_of(node, priorities)},
-                      assigned.distant.contains(node),
-                      std::ranges::find(assigned.replicas, node) - assigned.replicas.begin()};
+    const auto highest_priority_first = -std::int64_t{priority_of(node, priorities)};
+    const auto assigned_position =
+        std::ranges::find(assigned.replicas, node) - assigned.replicas.begin();
+    return std::tuple{assigned.departure_of(node), highest_priority_first,
+                      assigned.distant.contains(node), assigned_position};
   });
   return order;
 }
@@ -81,6 +85,8 @@ bool is_outranked(node_id self, const std::vector<node_id>& voters,
 }  // namespace understudy::raft::rules
 
 namespace understudy::raft {
+
+// -- The facts about each voter
 
 namespace {
 
@@ -219,12 +225,20 @@ bool is_copying_for_move(leader_actor* self) {
 
 }  // namespace
 
+// -- Choosing the leader, and transferring to it
+
 node_id leader_balancer::first_eligible(const role_base& self,
                                         const std::function<bool(node_id)>& is_eligible) {
   return rules::preferred_leader(self.group().partition.index, self.configuration().voters(),
                                  is_eligible, self.group().priorities(), assigned_order_of(self));
 }
 
+/// Returns the node that should lead, or a null id if there is no reason to compare the nodes. The
+/// first case that applies wins:
+/// 1. The group is not balanced, and the leader has no reason to depart: a null id.
+/// 2. The best eligible node has less of a reason to depart than the leader: that node.
+/// 3. The group is not balanced, the leader is as good, or a move is copying: the leader.
+/// 4. Otherwise the best eligible node.
 node_id leader_balancer::choose_leader(const rules::assigned_order& assigned) const {
   const auto& spec = self_->group();
   const auto local_node = self_->node().id;

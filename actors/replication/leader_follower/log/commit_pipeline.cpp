@@ -8,6 +8,8 @@
 // A read adds no entry. Its reply waits for a heartbeat *round*, which proves the leadership once a
 // majority has acknowledged it (lease.hpp). To save messages, a round for reads goes only to a
 // majority. It is *hedged*, that is, repeated to all followers, if it is not confirmed soon.
+//
+// A *flush* is one pass over all stages.
 #include "actors/replication/leader_follower/log/commit_pipeline.hpp"
 
 #include "actors/replication/leader_follower/leader.hpp"
@@ -48,7 +50,8 @@ bool is_leader_disk_busy(leader_actor* self) {
   const bool synced = self->group().limits.log.sync_interval == duration{0};
   const bool one_is_enough = !synced && self->state.batch->bytes() < small_batch_bytes;
   const auto waiting = self->log().last_index().value - self->log().durable_index().value;
-  return waiting > (one_is_enough ? 0 : 1);
+  const std::uint64_t waiting_max = one_is_enough ? 0 : 1;
+  return waiting > waiting_max;
 }
 
 /// Returns how many entries may be uncommitted at once, given that `count` entries have just taken
@@ -58,7 +61,9 @@ bool is_leader_disk_busy(leader_actor* self) {
 /// within the last fifth. The minimum is twice the number of entries that group commit keeps in
 /// flight.
 std::uint64_t committable_entries(std::size_t count, duration time, duration request_timeout) {
-  const auto fitting = request_timeout / 5 * static_cast<std::int64_t>(count) / (time + 1us);
+  const auto commit_budget = request_timeout / 5;
+  // The added microsecond prevents a division by zero.
+  const auto fitting = commit_budget * static_cast<std::int64_t>(count) / (time + 1us);
   constexpr std::int64_t entries_min = 8;
   return static_cast<std::uint64_t>(std::max<std::int64_t>(fitting, entries_min));
 }
@@ -119,6 +124,8 @@ void commit_pipeline::count_memory() {
   memory_.set(uncommitted_copies * (backlog_bytes_ + (batch ? batch->bytes() : 0)));
 }
 
+// -- Appending entries, and releasing them to the followers
+
 void commit_pipeline::append(const entry_content& content) {
   const auto entry = encode_entry(self_->log().last_index().next(), self_->epoch(), content,
                                   self_->group().limits.idempotency_seconds);
@@ -166,8 +173,11 @@ void commit_pipeline::release_entries_if_due() {
 
   const bool is_awaited = replies_.has_quorum_waiters() || self_->state.transfer.is_active();
   const bool has_many_bytes = linger_.bytes > entry_linger_bytes_max;
-  if (is_awaited || has_many_bytes || self_->now() - linger_.released_at >= entry_linger_interval)
-    return release_entries();
+  const bool has_lingered = self_->now() - linger_.released_at >= entry_linger_interval;
+  if (is_awaited || has_many_bytes || has_lingered) {
+    release_entries();
+    return;
+  }
 
   // If no further batch follows, the timer sends the entries.
   after_once(self_, linger_.timer_armed, lazy_timer_delay, [this] { release_entries_if_due(); });
@@ -198,6 +208,8 @@ bool commit_pipeline::can_append_batch() {
   return false;
 }
 
+// -- Heartbeat rounds for reads
+
 /// Starts a heartbeat round for reads. It goes only to the followers that have acknowledged the
 /// last confirmed round, which are a majority. If the commit index has changed, the round goes to
 /// all followers, because their own reads may be waiting for that index.
@@ -205,7 +217,8 @@ void commit_pipeline::start_read_round() {
   const auto commit = self_->store().commit;
   const bool is_news = commit != announced_commit_;
   announced_commit_ = commit;
-  const auto round_min = is_news ? 0 : self_->state.rounds.confirmed();
+  constexpr std::uint64_t any_round = 0;
+  const auto round_min = is_news ? any_round : self_->state.rounds.confirmed();
   replicator::broadcast_heartbeat(self_, /*probe_inflight=*/false, round_min);
 
   // If one of the chosen followers stalls, the skipped ones must step in.
@@ -228,6 +241,8 @@ void commit_pipeline::hedge_read_round() {
       hedge_read_round();
   });
 }
+
+// -- Flushing and committing
 
 void commit_pipeline::flush() {
   // One round confirms all reads that have arrived since the last flush.
@@ -289,9 +304,15 @@ void commit_pipeline::shrink_backlog(log_index commit) {
   if (backlog_.empty() && !self_->state.batch->empty()) schedule_flush();
 }
 
+// -- Replies
+
 /// Makes `reply` wait for the next heartbeat round, unless a lease confirms the leadership.
 void commit_pipeline::confirm_leadership(pending_reply& reply) {
-  if (replicator::holds_lease(self_)) return coverage_mark(coverage_point::read_by_lease);
+  if (replicator::holds_lease(self_)) {
+    coverage_mark(coverage_point::read_by_lease);
+    return;
+  }
+
   // A round that is already under way may have been answered before the request arrived.
   reply.round = self_->state.rounds.last_sent() + 1;
   heartbeat_requested_ = true;
@@ -301,7 +322,10 @@ void commit_pipeline::enqueue_reply(pending_reply reply) {
   const auto& s = self_->state;
   if (reply.frames.empty()) return;
   // A reply that depends on no data, such as a redirect, need not wait.
-  if (reply.index.is_none()) return send_pending_reply(self_, reply);
+  if (reply.index.is_none()) {
+    send_pending_reply(self_, reply);
+    return;
+  }
 
   // An `async` reply needs only the local disk, and a failover may lose its write. Wait for a
   // majority instead in two cases: after a pause, another leader may have been elected; and while
@@ -338,6 +362,8 @@ void commit_pipeline::release_replies() {
     send_pending_reply(self_, reply);
   });
 }
+
+// -- Limits and monitoring
 
 batch_limits commit_pipeline::current_limits() const {
   // The disk space that a batch must leave free.

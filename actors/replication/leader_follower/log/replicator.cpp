@@ -30,12 +30,14 @@ using namespace std::chrono_literals;
 
 namespace {
 
+// -- Sending
+
 /// An encoded append request, reused for all followers at the same log position.
 struct encoded_append {
-  log_index previous;
-  log_index last;
-  std::size_t bytes = 0;
-  frame request;
+  log_index previous;     ///< The index before the first entry.
+  log_index last;         ///< The last entry, or `previous` for a heartbeat.
+  std::size_t bytes = 0;  ///< The size of the entries, which counts against the follower's window.
+  frame request;          ///< Empty until a request has been encoded.
 };
 
 /// Returns the bytes that `entries` take in an append request.
@@ -136,7 +138,8 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
           set_entries(body, entries);
       },
       copied / sizeof(capnp::word) + words, std::move(owners));
-  return {previous, entries.empty() ? previous : entries.back().index, bytes, std::move(request)};
+  const auto last = entries.empty() ? previous : entries.back().index;
+  return {.previous = previous, .last = last, .bytes = bytes, .request = std::move(request)};
 }
 
 /// Returns the node's budget for moves if the next entries for `peer` count against the budget.
@@ -216,7 +219,10 @@ void send_up_to(leader_actor* self, tracked_follower& follower, log_index last,
                                  ? std::min(limits.append_bytes, limits.snapshot_chunk_bytes)
                                  : limits.append_bytes;
       auto entries = self->log().read_cached(progress.next(), bytes_max);
-      if (entries.empty()) return read_entries_from_disk(self, follower);
+      if (entries.empty()) {
+        read_entries_from_disk(self, follower);
+        return;
+      }
       shared = encode_append(self, previous, std::move(entries), follower);
     }
     send_entries(self, follower, shared);
@@ -297,6 +303,8 @@ void broadcast_heartbeat(leader_actor* self, bool probe_inflight, std::uint64_t 
   }
 }
 
+// -- Replies
+
 namespace {
 
 /// Records the state of the follower's disk from `reply`. Returns false if the reply was sent from
@@ -308,9 +316,15 @@ namespace {
 /// reply.
 bool record_disk(leader_actor* self, tracked_follower& follower,
                  message::AppendReply::Reader reply) {
-  follower_disk::report disk{reply.getDiskId(),     reply.getIncarnation(), reply.getDiskFull(),
-                             reply.getRecovering(), reply.getAddedAt(),     reply.getVotesIntact()};
-  const bool is_other_disk = follower.disk.id() != 0 && disk.id != follower.disk.id();
+  follower_disk::report disk{.id = reply.getDiskId(),
+                             .incarnation = reply.getIncarnation(),
+                             .full = reply.getDiskFull(),
+                             .recovering = reply.getRecovering(),
+                             .added_at = reply.getAddedAt(),
+                             .votes_intact = reply.getVotesIntact()};
+  const bool is_disk_known = follower.disk.id() != 0;
+  const bool is_other_disk = is_disk_known && disk.id != follower.disk.id();
+  const bool has_restarted = is_disk_known && disk.incarnation != follower.disk.incarnation();
   if (is_other_disk) {
     const bool is_late = !reply.getRecovering() && self->state.rounds.sent_at(reply.getRound()) <=
                                                        follower.contact.last_reply_at();
@@ -323,8 +337,7 @@ bool record_disk(leader_actor* self, tracked_follower& follower,
     follower.disk.on_replaced(!reply.getLastVoteIntact());
     follower.progress.on_log_lost();
     follower.contact.forget_round();
-  } else if (disk.recovering && follower.disk.id() != 0 &&
-             disk.incarnation != follower.disk.incarnation()) {
+  } else if (disk.recovering && has_restarted) {
     // A recovering follower has restarted. It does not check its disk for a rollback, so it may
     // have lost entries without getting a new disk id.
     follower.progress.on_log_lost();
@@ -383,9 +396,11 @@ void maybe_admit(leader_actor* self, tracked_follower& follower,
 
   // The first request fixes the round and the index that the two conditions refer to.
   const auto& barrier = follower.disk.admission();
-  if (!barrier)
-    return follower.disk.on_admission_requested(
-        {self->state.rounds.last_sent() + 1, self->log().last_index()});
+  if (!barrier) {
+    const auto next_round = self->state.rounds.last_sent() + 1;
+    follower.disk.on_admission_requested({next_round, self->log().last_index()});
+    return;
+  }
 
   const bool confirmed =
       skips_confirmation ||
@@ -396,18 +411,6 @@ void maybe_admit(leader_actor* self, tracked_follower& follower,
     admitted.setDiskId(follower.disk.id());
     write_initial_members(admitted, self->store().recovery.initial_members);
   });
-}
-
-/// Returns the highest value that a majority of the voters has reached. A recovering follower
-/// counts as 0.
-template <class Value>
-log_index quorum_value(leader_actor* self, log_index local_value, Value&& value) {
-  std::vector<log_index> values;
-  values.reserve(self->configuration().voter_count());
-  if (self->configuration().is_voter(self->node().id)) values.push_back(local_value);
-  for (const auto& f : self->state.followers)
-    if (f.is_voter()) values.push_back(f.disk.is_recovering() ? log_index{} : value(f));
-  return rules::majority_match(std::move(values));
 }
 
 }  // namespace
@@ -424,9 +427,9 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   if (from.epoch < self->epoch()) return reply_effect::none;
   if (!record_disk(self, *follower, reply)) return reply_effect::none;
 
-  // Even a rejection proves that the follower is alive and accepts this leader. The second argument
-  // is the round in which the follower has agreed to quiesce, or 0 if it has not.
-  follower->contact.on_reply(self->now(), reply.getQuiescent() ? reply.getRound() : 0);
+  // Even a rejection proves that the follower is alive and accepts this leader.
+  const std::uint64_t quiesced_round = reply.getQuiescent() ? reply.getRound() : 0;  // 0 for none.
+  follower->contact.on_reply(self->now(), quiesced_round);
   record_round(self, *follower, reply);
 
   // Move the follower's position. No valid follower reports a match beyond the leader's log.
@@ -443,6 +446,24 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   maybe_admit(self, *follower, reply);
   return reply_effect::advanced;
 }
+
+// -- Quorums, and the status
+
+namespace {
+
+/// Returns the highest value that a majority of the voters has reached. A recovering follower
+/// counts as 0.
+template <class Value>
+log_index quorum_value(leader_actor* self, log_index local_value, Value&& value) {
+  std::vector<log_index> values;
+  values.reserve(self->configuration().voter_count());
+  if (self->configuration().is_voter(self->node().id)) values.push_back(local_value);
+  for (const auto& f : self->state.followers)
+    if (f.is_voter()) values.push_back(f.disk.is_recovering() ? log_index{} : value(f));
+  return rules::majority_match(std::move(values));
+}
+
+}  // namespace
 
 std::optional<log_index> committable_index(leader_actor* self) {
   if (self->store().commit == self->log().last_index()) return std::nullopt;

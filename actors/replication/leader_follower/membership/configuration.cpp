@@ -3,6 +3,9 @@
 // 2. configuration_history, the configurations that a truncation of the log could restore.
 // 3. The rules for a change. check_add(), check_promote() and check_remove() check the change
 //    itself, and check_conf_change() adds Raft's conditions on when a change may begin.
+//
+// A *learner* receives the log, but does not vote. A *witness* votes, but stores no records. The
+// *verdict* on a change is to propose it, to reject it, or to try again later.
 #include "actors/replication/leader_follower/membership/configuration.hpp"
 
 #include <understudy/error.hpp>
@@ -47,6 +50,8 @@ bool stores_records(const group_member& member) {
 }
 
 }  // namespace
+
+// -- One configuration
 
 std::string_view name_of(member_kind kind) {
   switch (kind) {
@@ -157,6 +162,8 @@ std::string to_string(const group_configuration& config) {
   return text;
 }
 
+// -- The history
+
 void configuration_history::set_initial(group_configuration initial) {
   if (history_.front().index().is_none()) history_.front() = std::move(initial);
 }
@@ -194,7 +201,7 @@ void configuration_history::compact(log_index index) {
 void configuration_history::restore(group_configuration from_snapshot) {
   // No log entry contains a configuration, so the initial members apply.
   if (from_snapshot.index().is_none()) {
-    (void)truncate_after({});
+    (void)truncate_after(log_index{});
     return;
   }
   history_.clear();
@@ -218,6 +225,8 @@ bool configuration_history::is_removed(node_id node, log_index commit) const {
   return !committed.index().is_none() && committed.find(node) == nullptr &&
          latest().find(node) == nullptr;
 }
+
+// -- The rules for a change
 
 namespace rules {
 
@@ -261,6 +270,16 @@ conf_change_decision reject(std::string text) {
   return {conf_change_verdict::rejected, std::move(text), {}};
 }
 
+/// Returns the decision to propose the configuration of `members`.
+conf_change_decision propose_members(std::vector<group_member> members) {
+  return {conf_change_verdict::propose, {}, std::move(members)};
+}
+
+/// Returns the decision that the change is valid, but cannot begin yet.
+conf_change_decision postpone_change(std::string text) {
+  return {conf_change_verdict::retry_later, std::move(text), {}};
+}
+
 /// Returns true if every majority includes a voter that stores records. Otherwise witnesses alone
 /// could commit an entry whose data no replica has.
 bool every_majority_has_records(const group_configuration& proposed) {
@@ -287,7 +306,7 @@ conf_change_decision check_add(const group_configuration& current, const conf_ch
   auto members = current.members();
   const auto kind = change.witness ? member_kind::witness_learner : member_kind::learner;
   members.push_back({node_id_of(change.name), change.name, kind});
-  return {conf_change_verdict::propose, {}, std::move(members)};
+  return propose_members(std::move(members));
 }
 
 conf_change_decision check_promote(const group_configuration& current,
@@ -305,13 +324,13 @@ conf_change_decision check_promote(const group_configuration& current,
   auto members = current.members();
   for (auto& each : members)
     if (each.node == node) each.kind = kind;
-  const group_configuration proposed{{}, members};
+  const group_configuration proposed{log_index{}, members};
   if (!every_majority_has_records(proposed)) return reject_too_many_witnesses(proposed);
   if (!has_live_majority(proposed, context))
     return reject("promoting " + change.name +
                   " would leave the group without a quorum: no majority of " + to_string(proposed) +
                   " is reachable. Start the other nodes first");
-  return {conf_change_verdict::propose, {}, std::move(members)};
+  return propose_members(std::move(members));
 }
 
 conf_change_decision check_remove(const group_configuration& current,
@@ -326,7 +345,7 @@ conf_change_decision check_remove(const group_configuration& current,
   // The group must still be safe, and able to commit, without the member.
   auto members = current.members();
   std::erase_if(members, [&](const group_member& each) { return each.node == node; });
-  const group_configuration proposed{{}, members};
+  const group_configuration proposed{log_index{}, members};
   const auto keeps_records = [](const group_member& each) {
     return each.kind == member_kind::voter;
   };
@@ -339,7 +358,7 @@ conf_change_decision check_remove(const group_configuration& current,
                   " is reachable. Start the other nodes first");
   if (node == context.leader)
     return reject(change.name + " is the leader and must transfer leadership first");
-  return {conf_change_verdict::propose, {}, std::move(members)};
+  return propose_members(std::move(members));
 }
 
 conf_change_decision check_action(const group_configuration& current,
@@ -351,7 +370,7 @@ conf_change_decision check_action(const group_configuration& current,
     case conf_change_action::remove: return check_remove(current, change, context);
     case conf_change_action::keep: break;
   }
-  return {conf_change_verdict::propose, {}, current.members()};
+  return propose_members(current.members());
 }
 
 }  // namespace
@@ -365,13 +384,11 @@ conf_change_decision check_conf_change(const group_configuration& current,
   // An earlier leader may have begun a change that this leader has never seen. A commit in this
   // epoch rules out that such a change is committed later.
   if (!context.own_epoch_committed)
-    return {conf_change_verdict::retry_later,
-            "the leader is new and has not committed anything yet",
-            {}};
+    return postpone_change("the leader is new and has not committed anything yet");
 
   // Two changes at once could yield two majorities that do not overlap.
   if (current.index() > context.commit)
-    return {conf_change_verdict::retry_later, "another membership change is in progress", {}};
+    return postpone_change("another membership change is in progress");
   return decision;
 }
 

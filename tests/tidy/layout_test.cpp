@@ -1,9 +1,11 @@
-// Checks whitespace and top comments.
+// Checks whitespace, top comments and the names of folders.
 #include "tests/tidy/source_tree.hpp"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <filesystem>
+#include <map>
 
 namespace understudy::tidy {
 namespace {
@@ -13,6 +15,16 @@ TEST(SourceTree, WasFound) {
     return std::ranges::any_of(source_tree(), [&](const auto& file) { return file.in(folder); });
   };
   EXPECT_TRUE(has("messages/") && has("runtime/") && has("actors/") && has("tests/tidy/"));
+}
+
+TEST(Folders, OfTheRuntimeEachHaveTheirOwnName) {
+  std::map<std::string, std::filesystem::path> by_name;
+  for (const auto& file : source_tree()) {
+    if (!file.in("runtime/")) continue;
+    const auto folder = std::filesystem::path{file.path}.parent_path();
+    const auto first = by_name.try_emplace(folder.filename().string(), folder).first;
+    ASSERT_EQ(first->second, folder);
+  }
 }
 
 TEST(Files, HaveNoTrailingSpaceOrTabsAndEndInOneNewline) {

@@ -9,24 +9,24 @@ namespace understudy {
 
 using command_factory = std::unique_ptr<cli_command>(const cli_context& context);
 
-command_factory make_run_command;
-command_factory make_cluster_command;
-command_factory make_init_command;
-command_factory make_status_command;
-command_factory make_certs_command;
-command_factory make_settings_command;
-command_factory make_users_command;
-command_factory make_losses_command;
-command_factory make_nodes_command;
-command_factory make_recover_command;
-command_factory make_dead_letters_command;
-command_factory make_entities_command;
-command_factory make_pending_command;
-command_factory make_backup_command;
-command_factory make_restore_command;
-command_factory make_openapi_command;
-command_factory make_lead_command;
-command_factory make_call_command;
+std::unique_ptr<cli_command> make_run_command(const cli_context& context);
+std::unique_ptr<cli_command> make_cluster_command(const cli_context& context);
+std::unique_ptr<cli_command> make_init_command(const cli_context& context);
+std::unique_ptr<cli_command> make_status_command(const cli_context& context);
+std::unique_ptr<cli_command> make_certs_command(const cli_context& context);
+std::unique_ptr<cli_command> make_settings_command(const cli_context& context);
+std::unique_ptr<cli_command> make_users_command(const cli_context& context);
+std::unique_ptr<cli_command> make_losses_command(const cli_context& context);
+std::unique_ptr<cli_command> make_nodes_command(const cli_context& context);
+std::unique_ptr<cli_command> make_recover_command(const cli_context& context);
+std::unique_ptr<cli_command> make_dead_letters_command(const cli_context& context);
+std::unique_ptr<cli_command> make_entities_command(const cli_context& context);
+std::unique_ptr<cli_command> make_pending_command(const cli_context& context);
+std::unique_ptr<cli_command> make_backup_command(const cli_context& context);
+std::unique_ptr<cli_command> make_restore_command(const cli_context& context);
+std::unique_ptr<cli_command> make_openapi_command(const cli_context& context);
+std::unique_ptr<cli_command> make_lead_command(const cli_context& context);
+std::unique_ptr<cli_command> make_call_command(const cli_context& context);
 
 /// The commands in the order of `--help`.
 inline constexpr command_factory* command_table[] = {

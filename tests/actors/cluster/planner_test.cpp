@@ -461,10 +461,11 @@ TEST(NodeRules, ChangesReplicationFactorsAndPlacesNewGroups) {
   EXPECT_NE(configure_group(cluster, "kv", move_protocol::consensus, 7, 6), "");
   EXPECT_NE(configure_group(cluster, "kv", move_protocol::consensus, 1, 7), "");
   EXPECT_NE(configure_group(cluster, "kv", move_protocol::merge, 1, 6), "");
-  EXPECT_NE(configure_group(cluster, "carts", move_protocol::merge, 2, 6), "");
   EXPECT_EQ(configure_group(cluster, "carts", move_protocol::merge, 0, 6), "");
   EXPECT_EQ(cluster.settle(), 18u);
-  EXPECT_NE(configure_group(cluster, "carts", move_protocol::merge, 5, 6), "");
+  EXPECT_EQ(configure_group(cluster, "carts", move_protocol::merge, 2, 6), "");
+  cluster.settle();
+  for (const auto& [node, count] : cluster.counts("carts")) EXPECT_EQ(count, 2u);
 }
 
 TEST(PlacementSettings, RejectTooFewNodesHostsOrZonesForTheReplicas) {

@@ -16,9 +16,11 @@ namespace {
 failure missing_component(const cluster_config& config, std::string_view service,
                           std::string_view key, std::string_view component) {
   return failure{errc::invalid_config,
-                 fmt::format("{}: service.{}.{}: this program lacks the component {}; link the "
-                             "program with the CMake target understudy::{}, or change the setting",
-                             config.file, service, key, component, component)};
+                 fmt::format("{0}: service.{1}.{2}: this program lacks the component {3}; link the "
+                             "program with the CMake target understudy::{3}, which "
+                             "find_package(understudy REQUIRED COMPONENTS {3}) defines, or change "
+                             "the setting",
+                             config.file, service, key, component)};
 }
 
 }  // namespace

@@ -134,7 +134,7 @@ def measure(cluster, client, count):
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 parser.add_argument("programs", nargs="+", type=pathlib.Path, help=f"the paths of any builds of {', '.join(CLIENTS)}")
-parser.add_argument("--requests", type=int, default=100, help="the length of the shorter series")
+parser.add_argument("--requests", type=int, default=100, help="the length of the shorter series, or a twentieth of it for actors")
 options = parser.parse_args()
 if unknown := [each for each in options.programs if each.name not in CLIENTS]:
     parser.error(f"{unknown[0]} is none of {', '.join(CLIENTS)}")
@@ -142,5 +142,7 @@ print("\n| request | instructions | allocations |\n|---|---|---|")
 for program in options.programs:
     with node_with_stopped_clocks(program) as cluster:
         for name, client in CLIENTS[program.name].items():
-            instructions, allocations = measure(cluster, client, options.requests)
+            # One HTTP request starts a whole series of calls. What that request costs varies by as much as dozens of calls.
+            count = options.requests * (20 if client is actor_calls else 1)
+            instructions, allocations = measure(cluster, client, count)
             print(f"| {name} | {instructions:,.0f} | {allocations:.1f} |", flush=True)

@@ -72,6 +72,7 @@ struct pattern_traits {
   /// The words that status output, events and error messages use for the replicas of this
   /// replication pattern.
   pattern_labels labels;
+  /// The protocol by which a replica moves to another node.
   move_protocol moves;
   /// One leader puts all requests of a partition into one order. Otherwise several replicas execute
   /// writes, and concurrent writes are merged.
@@ -96,17 +97,19 @@ std::span<const pattern_traits> all_patterns();
 /// Returns the properties of `pattern`.
 const pattern_traits& traits_of(replication_pattern pattern);
 
-// Shorthands for the traits of `pattern`.
-
+/// Returns pattern_traits::has_total_order of `pattern`.
 inline bool has_total_order(replication_pattern pattern) {
   return traits_of(pattern).has_total_order;
 }
+/// Returns true if several replicas of a partition execute writes, which are merged.
 inline bool has_several_writers(replication_pattern pattern) {
   return !has_total_order(pattern);
 }
+/// Returns pattern_traits::has_coordinator of `pattern`.
 inline bool has_coordinator(replication_pattern pattern) {
   return traits_of(pattern).has_coordinator;
 }
+/// Returns pattern_traits::has_independent_replicas of `pattern`.
 inline bool has_independent_replicas(replication_pattern pattern) {
   return traits_of(pattern).has_independent_replicas;
 }

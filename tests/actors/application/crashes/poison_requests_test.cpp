@@ -1,6 +1,7 @@
 // Tests requests whose handlers crash or hang their node, in the simulated cluster.
 #include <understudy/testing.hpp>
 
+#include "runtime/core/coverage.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"
 #include "tests/support/provocation.hpp"
 #include "tests/support/simulated_console.hpp"
@@ -109,7 +110,6 @@ TEST(PoisonRequests, SpareTheirBatchAndTheRetriesOfCommittedRequests) {
   const auto leader = cluster.leader();
   const provocation committed{.key = "7", .idempotency_key = 1};
   ASSERT_EQ(committed.run(entry).kind, outcome_kind::done);
-  // The handlers are parallel, so the poison runs ahead of its turn, on another thread.
   std::vector<call_result<Runs>> calls;
   for (int i = 0; i < 12; ++i)
     calls.push_back(
@@ -121,6 +121,24 @@ TEST(PoisonRequests, SpareTheirBatchAndTheRetriesOfCommittedRequests) {
               HasSubstr("Provoke to vase of shop has crashed node " + leader));
   EXPECT_EQ(committed.run(entry).kind, outcome_kind::done);
   EXPECT_TRUE(cluster.is_parked("7"));
+}
+
+// The handlers are parallel. A burst makes the requests wait, and so run ahead of their turn.
+TEST(PoisonRequests, DoNotRunAheadOfTheirTurnOnceTheyAreParked) {
+  fragile_cluster cluster;
+  cluster.crash("150");
+  const auto count_before = cluster.world().coverage().count(coverage_point::speculation_committed);
+  std::vector<call_result<Runs>> calls;
+  auto& entry = cluster.follower();
+  for (int i = 0; i < 200; ++i) {
+    const auto bug = i >= 150 && i % 2 == 0 ? Bug::ABORT : Bug::NONE;
+    const auto key = bug == Bug::ABORT ? "150" : std::to_string(i);
+    calls.push_back(provocation{.key = key, .bug = bug}.send(entry));
+  }
+  cluster.advance(4s);
+  EXPECT_GT(cluster.world().coverage().count(coverage_point::speculation_committed), count_before);
+  EXPECT_EQ(std::ranges::count_if(calls, [](const auto& each) { return each.done(); }), 175);
+  EXPECT_EQ(cluster.crash_count(), 1u);
 }
 
 TEST(PoisonRequests, ForAllPartitionsEndOneNode) {

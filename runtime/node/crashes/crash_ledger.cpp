@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 
 namespace understudy {
 
@@ -168,16 +169,22 @@ std::optional<parked_request> check_blocked_peers(const node_context& node,
                                                   const running_work& request,
                                                   std::vector<blocking_handler> blocking) {
   // Consider the peers that this handler has blocked for a quarter of the request timeout. That is
-  // in time, because the C++ client tries the next node after a third of it.
-  std::erase_if(blocking, [&](const blocking_handler& each) {
-    return each.node == node.id || each.length < node.timing.request_timeout / 4 ||
-           each.handler != request.handler;
-  });
+  // in time, because the C++ client tries the next node after a third of it. A caller whose request
+  // has just crashed a node gets no such grace: its next request may have waited for the failover,
+  // and then starts only a moment before the one after it.
+  const auto now = node.ports.clock->now();
+  const auto crashes = node.crashes->all();
+  const auto current_pause = find_pause(*crashes, request.handler, now);
+  const auto is_suspect = [&](const blocking_handler& each) {
+    if (each.node == node.id || each.handler != request.handler) return false;
+    if (each.length >= node.timing.request_timeout / 4) return true;
+    return current_pause && current_pause->latest->subject.sender == each.subject.sender;
+  };
+  std::erase_if(blocking, std::not_fn(is_suspect));
   if (blocking.empty()) return std::nullopt;
 
   // Ask the pause rules as if each blocked peer had crashed just now.
-  const auto now = node.ports.clock->now();
-  auto evidence = *node.crashes->all();
+  auto evidence = *crashes;
   for (const auto& each : blocking)
     evidence.push_back(
         {.node = each.node, .handler = each.handler, .subject = each.subject, .at = now});

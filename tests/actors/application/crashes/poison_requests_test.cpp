@@ -78,6 +78,21 @@ TEST(PoisonRequests, EndOneNodeForOneKeyAndTwoForOneCaller) {
   }
 }
 
+// A request that has waited for a failover may start just before the client's next one.
+TEST(PoisonRequests, DoNotHangAThirdNodeSoonAfterTheSecond) {
+  fragile_cluster cluster{replication_pattern::leader_leader};
+  provocation{.key = "x", .bug = Bug::DIVISION}.run(cluster.node("a"));
+  cluster.advance(5s);
+
+  (void)provocation{.key = "y", .bug = Bug::LOOP}.send(cluster.node("b"));
+  cluster.advance(600ms);
+  const auto third = provocation{.key = "z", .bug = Bug::LOOP}.run(cluster.node("c"), 5s);
+  EXPECT_EQ(third.reason, message::Reason::OVERLOADED) << third.text;
+  EXPECT_FALSE(cluster.is_parked("z", "bob"));
+  cluster.advance(15s);
+  EXPECT_EQ(cluster.crash_count(), 2u);
+}
+
 TEST(PoisonRequests, AreBlamedForAllCodeThatTheyStart) {
   constexpr auto pattern = replication_pattern::leader_follower;
   for (const auto place : {Place::JOB, Place::JOB_CALLBACK, Place::TIMER, Place::CALL_CALLBACK})

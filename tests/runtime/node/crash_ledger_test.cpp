@@ -5,6 +5,10 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
+#include <fstream>
+#include <sstream>
+
 namespace understudy::test {
 namespace {
 
@@ -54,6 +58,29 @@ TEST(CrashFile, SkipsATornEntryAndATimeInTheFuture) {
   ASSERT_EQ(crashes.size(), 2u);
   EXPECT_EQ(crashes[0].incarnation, 5u);
   EXPECT_EQ(crashes[0].at, time.now());
+}
+
+// The file is a copy of a struct, and its ids are hashes, so either could change unnoticed.
+TEST(CrashFile, ReadsTheGoldenFile) {
+  const auto* sources = std::getenv("UNDERSTUDY_SOURCE_DIR");
+  ASSERT_NE(sources, nullptr);
+  const std::ifstream file{std::string{sources} + "/tests/data/formats/0.1.0-2027-01/crashes"};
+  std::ostringstream bytes;
+  bytes << file.rdbuf();
+
+  const auto crashes = decode_crash_file(bytes.str(), movable_clock{});
+  ASSERT_EQ(crashes.size(), 1u);
+  const auto& crash = crashes.front();
+  const auto* handler = "Provoke to vase of shop";
+  const auto request = running_work::of_request(handler, "x", sender_id_of("", "127.0.0.1:1"));
+  EXPECT_EQ(crash.node, node_id_of("a"));
+  EXPECT_EQ(crash.handler, handler);
+  EXPECT_EQ(crash.subject.kind, work_subject::category::request);
+  EXPECT_EQ(crash.subject.id, request.subject.id);
+  EXPECT_EQ(crash.subject.sender, request.subject.sender);
+  EXPECT_EQ(crash.subject.shown_key(), "x");
+  EXPECT_EQ(crash.cause, crash_cause::ARITHMETIC_ERROR);
+  EXPECT_FALSE(crash.is_resumed);
 }
 
 TEST(SenderId, IsTheUserOrElseTheAddress) {

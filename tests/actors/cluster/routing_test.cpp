@@ -39,7 +39,7 @@ class counter_cluster {
                     if (!event.is_reset) return;
                     auto& size = (*resets)[event.node.name].emplace_back(event.is_deleted ? -1 : 0);
                     scan_budget unlimited{SIZE_MAX};
-                    event.records.scan(0, unlimited, [&](auto, auto) { ++size; });
+                    (void)event.records.scan(0, unlimited, [&](auto, auto) { ++size; });
                   };
                   return app{.name = "counter",
                              .services = {record_counter_service()},

@@ -39,8 +39,8 @@ auto renaming(const std::string& name, Rename::Use use, bool copies) {
 }
 
 TEST(ErasedText, FailsAnEntityThatStoresSendsOrReturnsIt) {
-  using enum Rename::Use;
-  for (const auto use : {STORE, REPLY, TIMER, ROW}) {
+  using Use = Rename::Use;
+  for (const auto use : {Use::STORE, Use::REPLY, Use::TIMER, Use::ROW}) {
     alone<name_tag> tag{"k"};
     for (const auto& name :
          {std::string{"bob"}, std::string(3, '\0'), std::string{"eve"}, std::string{"ann"}})

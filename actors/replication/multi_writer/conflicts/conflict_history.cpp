@@ -29,6 +29,10 @@ void push_bounded(std::vector<T>& list, T item) {
   list.push_back(std::move(item));
 }
 
+std::size_t bytes_of(const concurrent_write& write) {
+  return sizeof write + write.metadata.size() + write.context.delta_size() * sizeof(crdt::dot);
+}
+
 void put_dot(const crdt::dot& id, std::string& out) {
   crdt::put_fixed64(id.origin.value, out);
   crdt::put_varint(id.number, out);
@@ -44,7 +48,17 @@ void conflict_history::add_write(concurrent_write write) {
   if (!writes_.empty() && writes_.back().id == write.id && writes_.back().path == write.path)
     writes_.back().kind = write.kind;  // The request changed the record twice.
   else
-    writes_.push_back(std::move(write));
+    append(std::move(write));
+}
+
+void conflict_history::append(concurrent_write write) {
+  bytes_ += bytes_of(write);
+  writes_.push_back(std::move(write));
+}
+
+void conflict_history::drop_writes() {
+  writes_ = std::vector<concurrent_write>{};  // Unlike clear(), also frees the capacity.
+  bytes_ = 0;
 }
 
 void conflict_history::add_sibling(const crdt::dot& id, crdt::hlc_timestamp timestamp,
@@ -80,6 +94,7 @@ conflict_history::decision conflict_history::decide(const crdt::version_vector& 
 
   // Forget what has been decided.
   writes_.erase(writes_.begin(), writes_.begin() + static_cast<std::ptrdiff_t>(count));
+  count_bytes();
   std::erase_if(siblings_, [&](const auto& each) {
     return stable_vector.covers(each.id) &&
            std::ranges::count(writes_, each.id, &concurrent_write::id) == 0;
@@ -92,6 +107,12 @@ void conflict_history::sort_and_deduplicate() {
   sort_by_time(writes_);
   const auto same = [](const auto& a, const auto& b) { return a.id == b.id && a.path == b.path; };
   writes_.erase(std::unique(writes_.begin(), writes_.end(), same), writes_.end());
+  count_bytes();
+}
+
+void conflict_history::count_bytes() {
+  bytes_ = 0;
+  for (const auto& each : writes_) bytes_ += bytes_of(each);
 }
 
 /// Returns the winner after the unknown writes and the first `count` writes. Returns nullopt if a
@@ -185,13 +206,6 @@ std::vector<conflict_history::lost_request> conflict_history::to_requests(
   return requests;
 }
 
-std::size_t conflict_history::bytes() const {
-  std::size_t sum = 0;
-  for (const auto& each : writes_)
-    sum += sizeof each + each.metadata.size() + each.context.delta_size() * sizeof(crdt::dot);
-  return sum;
-}
-
 /// The encoding has three parts: the gap, the writes and the siblings.
 void conflict_history::encode(std::string& out) const {
   gap_.encode(out);
@@ -238,7 +252,7 @@ bool conflict_history::merge_encoded(std::string_view& input, const crdt::versio
     if (!context || !in.ok()) return false;
     write.context = std::move(*context);
     write.context.rebase(applied.base());
-    if (applied.covers(write.id)) writes_.push_back(std::move(write));
+    if (applied.covers(write.id)) append(std::move(write));
   }
 
   // The siblings, each with the versions that it is concurrent with.

@@ -43,7 +43,7 @@ class conflict_history {
   /// Records that writes may be missing. `bound` must cover the missing writes and their contexts.
   void add_gap(const crdt::version_vector& bound) { gap_.merge(bound); }
   /// Frees the added writes. The caller must add the writes again, or must add a gap.
-  void drop_writes() { writes_ = {}; }
+  void drop_writes();
 
   /// Removes the writes that are causally stable, and returns the lost writes among them. `winner`
   /// is the version that the record shows after all added writes: none if the record is absent, and
@@ -53,7 +53,7 @@ class conflict_history {
   bool has_gap() const { return !gap_.empty(); }
   bool is_resolved() const { return writes_.empty() && gap_.empty(); }
   /// Returns the approximate memory use of the added writes, in bytes.
-  std::size_t bytes() const;
+  std::size_t bytes() const { return bytes_; }
 
   void encode(std::string& out) const;
   /// Adds the output of encode() from the front of `input`, and advances `input`. Ignores writes
@@ -75,7 +75,9 @@ class conflict_history {
     crdt::dot unknown_base;                    ///< The unknown write at which the lineage ends.
   };
 
+  void append(concurrent_write write);
   void sort_and_deduplicate();
+  void count_bytes();
   std::optional<crdt::dot> winner_after(std::size_t count, std::optional<crdt::dot> current) const;
   lineage trace_lineage(std::size_t count, crdt::dot winner) const;
   bool may_precede(const crdt::dot& id, const lineage& known) const;
@@ -84,6 +86,7 @@ class conflict_history {
   std::vector<lost_request> to_requests(const std::vector<lost_write>& lost) const;
 
   std::vector<concurrent_write> writes_;
+  std::size_t bytes_ = 0;  ///< See bytes().
   std::vector<observed_sibling> siblings_;
   crdt::version_vector gap_;  ///< Covers the unknown writes and their contexts.
 };

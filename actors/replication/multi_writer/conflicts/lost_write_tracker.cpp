@@ -16,6 +16,7 @@
 
 #include "actors/replication/multi_writer/reporting.hpp"
 #include "actors/replication/multi_writer/requests/request_metadata.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 
@@ -36,8 +37,6 @@ constexpr duration list_write_interval = 5s;
 constexpr std::size_t read_bytes = 1u << 20;
 /// The least growth of the log that starts a scan ahead of compaction.
 constexpr std::uint64_t unscanned_bytes_min = 32u << 10;
-/// Limits the memory of all histories. A history beyond the limit is read from the log again.
-constexpr std::size_t history_bytes_max = 64u << 20;
 
 // A checkpoint holds an XXH3 checksum of the remainder, the format version, the version vector of
 // the scanned entries, and then the key and the history of each unresolved conflict.
@@ -45,6 +44,24 @@ constexpr char checkpoint_format_version = 1;
 constexpr std::size_t checkpoint_bytes_max = 1u << 30;
 constexpr std::size_t checkpoint_bytes_per_ms = 4u << 10;  ///< Limits the average write rate.
 constexpr duration checkpoint_interval_min = 100ms;
+
+/// Returns the memory for the histories of one of `partitions` partitions. The histories hold whole
+/// requests, of which a checkpoint or a write to the journal makes two further copies. All
+/// partitions together therefore get only half as much as a buffer.
+std::size_t history_bytes_max(const node_context& node, std::uint32_t partitions) {
+  constexpr std::size_t usual_bytes = 64u << 20;
+  return std::min(usual_bytes, node.memory->buffer_bytes(SIZE_MAX) / 2 / partitions);
+}
+
+/// Returns the metadata of `source` without the request's body. The journal then lists the write,
+/// but cannot replay it.
+std::string metadata_without_body(const crdt::entry& source) {
+  auto request = decode_metadata(source.metadata);
+  if (!request) return {};
+  request->type = 0;
+  request->body = {};
+  return encode(*request);
+}
 
 std::string checkpoint_path(const group& replica_group) {
   return replica_group.losses_directory() + "/unresolved";
@@ -71,6 +88,8 @@ lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_gr
       group_(replica_group),
       store_(local_store),
       peers_(peers),
+      history_bytes_max_(history_bytes_max(self.node(), replica_group.partition.count)),
+      overdraft_bytes_max_(history_bytes_max(self.node(), /*partitions=*/1)),
       salvage_(self, replica_group, local_store, peers,
                {[this](const crdt::conflict& each) {
                   on_conflict(each.key, each.is_late);
@@ -217,12 +236,13 @@ void lost_write_tracker::start_scan_if_due() {
   if (scan_ || !checkpoint_loaded_ || !has_work) return;
 
   // Scan at once if the unscanned entries fill half of the retention. Otherwise scan only if there
-  // may be something new to decide.
+  // may be something new to decide, and the previous losses have left the memory.
   const bool compaction_is_near =
       !unresolved_.empty() && store_.log().directory().bytes_not_covered_by(scanned_applied_) >=
                                   std::max(unscanned_bytes_min, group_.limits.retention.bytes / 2);
   const bool has_news = !audit_from_.is_none() || stable_vector_ != scanned_stable_;
-  if (!compaction_is_near && (!has_news || self_.now() < next_scan_at_)) return;
+  const bool is_due = has_news && unjournaled_.empty() && self_.now() >= next_scan_at_;
+  if (!compaction_is_near && !is_due) return;
   checkpoint_.dirty = checkpoint_.dirty || compaction_is_near;
   start_scan();
 }
@@ -232,7 +252,7 @@ void lost_write_tracker::start_scan() {
   const auto& directory = store_.log().directory();
   scanned_stable_ = stable_vector_;
   scanned_applied_ = store_.records().applied();
-  auto& scan = scan_.emplace(log_scan{directory.last().next(), directory.last(), std::nullopt});
+  auto& scan = scan_.emplace(log_scan{.next = directory.last().next(), .last = directory.last()});
 
   if (!audit_from_.is_none()) {
     if (audit_from_ < directory.first()) report_incomplete("some");
@@ -246,6 +266,7 @@ void lost_write_tracker::start_scan() {
   for (auto& [key, conflict] : unresolved_) {
     skip_compacted_entries(conflict);
     scan.next = std::min(scan.next, conflict.next_index);
+    scan.history_bytes += conflict.history.bytes();
     conflict.in_scan = true;
     conflict.updated_during_scan = false;
     const auto winner = observe_siblings(key, conflict.history);
@@ -303,15 +324,21 @@ void lost_write_tracker::scan_record(const log_entry& record) {
 
 /// Adds the changes of `source`, which is in the log record `index`, to the histories.
 void lost_write_tracker::collect_writes(const crdt::entry& source, log_index index) {
+  const auto metadata_for = [&](const unresolved_conflict& conflict) -> std::string {
+    if (source.node != self_.node().name) return {};  // Other nodes report their own losses.
+    const bool has_room = conflict.history.bytes() < overdraft_bytes_max_;
+    return has_room ? expand_metadata(source) : metadata_without_body(source);
+  };
   const auto add = [&](unresolved_conflict& conflict, const crdt::change& change) {
     if (!conflict.in_scan || index < conflict.next_index) return;
+    const auto bytes_before = conflict.history.bytes();
     for (auto& effect : crdt::effects_of(change)) {
       const bool resolves_siblings = change.resolves_siblings || !effect.path.empty();
-      conflict.history.add_write(
-          {source.id, source.timestamp, std::string{source.node}, change.base, source.context,
-           effect.kind, resolves_siblings, std::move(effect.path),
-           source.node == self_.node().name ? expand_metadata(source) : std::string{}});
+      conflict.history.add_write({source.id, source.timestamp, std::string{source.node},
+                                  change.base, source.context, effect.kind, resolves_siblings,
+                                  std::move(effect.path), metadata_for(conflict)});
     }
+    charge_or_postpone(conflict, conflict.history.bytes() - bytes_before);
   };
 
   // A clear affects every record. Any other change affects the record of its key.
@@ -324,11 +351,36 @@ void lost_write_tracker::collect_writes(const crdt::entry& source, log_index ind
   }
 }
 
+/// Counts the `added_bytes` by which the history of `conflict` has grown. If the histories are
+/// full, leaves the conflict to a later scan. The first history that does not fit may overdraw the
+/// limit instead, so that each scan completes at least one, however large.
+void lost_write_tracker::charge_or_postpone(unresolved_conflict& conflict,
+                                            std::size_t added_bytes) {
+  auto& scan = *scan_;
+  if (scan.overdrawing == &conflict) return;
+  scan.history_bytes += added_bytes;
+  if (scan.history_bytes <= history_bytes_max_) return;
+
+  scan.history_bytes -= conflict.history.bytes();
+  if (scan.overdrawing == nullptr) {
+    scan.overdrawing = &conflict;
+    return;
+  }
+  conflict.history.drop_writes();
+  rewind(conflict);
+  scan.has_postponed = true;
+}
+
 void lost_write_tracker::finish_scan() {
   auto scan = std::move(*scan_);
   scan_.reset();
   next_scan_at_ = self_.now() + scan_interval;
+  const auto unresolved_before = unresolved_.size();
   decide_conflicts(scan.last);
+
+  // The resolved conflicts have made room for the postponed ones, so another scan is worthwhile
+  // even if the stable vector stands still.
+  if (scan.has_postponed && unresolved_.size() < unresolved_before) scanned_stable_ = {};
 
   // A snapshot that was installed during the scan needs another audit.
   if (scan.audit && store_.log().directory().last_installed() <= scan.last) audit_from_ = {};
@@ -378,7 +430,7 @@ void lost_write_tracker::decide_conflicts(log_index scanned_to) {
       unresolved_.erase(current);
       list_.dirty = true;
     } else if (const auto bytes = conflict.history.bytes();
-               history_bytes + bytes <= history_bytes_max) {
+               history_bytes + bytes <= history_bytes_max_) {
       history_bytes += bytes;
     } else {
       conflict.history.drop_writes();

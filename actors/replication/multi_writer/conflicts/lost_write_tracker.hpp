@@ -17,6 +17,9 @@
 /// entries are saved in a checkpoint file. After a restart and after a snapshot transfer, a scan
 /// also searches for unreported conflicts (conflict_audit.hpp).
 ///
+/// The histories have a share of the node's memory. A conflict that does not fit is *postponed*: a
+/// later scan reads its writes from the log again.
+///
 /// Invariant: a surviving write is never journaled. If lost writes may be missing from the journal,
 /// the tracker logs an event. Each replica journals only the writes of its own node, and journaling
 /// is idempotent. The tracker also runs the salvage of a corrupted log (log_salvage.hpp).
@@ -70,7 +73,10 @@ class lost_write_tracker {
   struct log_scan {
     log_index next;
     log_index last;
-    std::optional<conflict_audit> audit;
+    std::optional<conflict_audit> audit = {};
+    std::size_t history_bytes = 0;  ///< The size of all histories except that of `overdrawing`.
+    const unresolved_conflict* overdrawing = nullptr;  ///< See charge_or_postpone().
+    bool has_postponed = false;
   };
   /// Schedules the rewrites of one file.
   struct file_schedule {
@@ -90,6 +96,7 @@ class lost_write_tracker {
   void resume_scan();
   void scan_record(const log_entry& record);
   void collect_writes(const crdt::entry& source, log_index index);
+  void charge_or_postpone(unresolved_conflict& conflict, std::size_t added_bytes);
   void finish_scan();
   void decide_conflicts(log_index scanned_to);
   void report_incomplete(const std::string& records) const;
@@ -107,6 +114,10 @@ class lost_write_tracker {
   const group& group_;
   store& store_;
   const peer_table& peers_;
+  const std::size_t history_bytes_max_;  ///< Limits all histories together.
+  /// Limits the one history that may overdraw `history_bytes_max_`. Its further writes are
+  /// collected without their requests.
+  const std::size_t overdraft_bytes_max_;
   log_salvage salvage_;
   std::vector<loss> unsalvageable_;  ///< Reported by the salvage, and not yet journaled.
 

@@ -1,7 +1,10 @@
 // Tests the loss journal under leader-leader replication. The notation {a} | {b, c} describes a
 // network partition.
+#include "actors/node/program.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/loss_journal/conflict_list.hpp"
 #include "runtime/node/loss_journal/loss_files.hpp"
+#include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 
@@ -13,11 +16,14 @@ namespace {
 using namespace std::chrono_literals;
 
 /// Returns a counter service whose record has no merge annotation, so concurrent additions
-/// conflict.
+/// conflict. The text after a space in the name of an addition is padding.
 service plain_counter() {
   service s{"counter"};
   s.on<counter::Add, counter::Total>(
-      [](counter::Add::Reader add) { return add.getName(); },
+      [](counter::Add::Reader add) {
+        const std::string name = add.getName();
+        return name.substr(0, name.find(' '));
+      },
       [](record<counter::Add>& kept, counter::Add::Reader add, counter::Total::Builder reply) {
         kept.edit().setAmount(kept.read().getAmount() + add.getAmount());
         reply.setValue(kept.read().getAmount());
@@ -218,6 +224,91 @@ TEST(LeaderLeaderLosses, AnUnresolvedConflictSurvivesCompactionAndRestart) {
       expect_losses(cluster, "a", 1);
       expect_losses(cluster, "b", 0);
     }
+}
+
+/// Three leaders with little memory, whose logs retain all writes of a test. Node c is down, so
+/// that no conflict can be decided, and the network is split into {a} | {b}.
+class LargeConflicts : public testing::Test {
+ protected:
+  static constexpr std::size_t memory_bytes = 64u << 20;
+  static constexpr std::size_t histories_bytes = memory_bytes / 32;
+  static constexpr std::size_t request_bytes = 32u << 10;
+  static constexpr std::size_t fitting_requests = histories_bytes / request_bytes;
+
+  void SetUp() override {
+    ASSERT_TRUE(all_lead(cluster));
+    cluster.node("c").crash();
+    cluster.network().split({"a"}, {"b"});
+  }
+
+  /// Adds to `name` at node a, with a request of about `request_bytes`.
+  void add_large(const std::string& name) {
+    add_now(cluster, "a", name + " " + std::string(request_bytes, '.'));
+  }
+
+  /// Returns the size of the undecided histories of node a. A restart saves them, if the writes
+  /// take more than half of the log's retention.
+  std::size_t checkpoint_bytes() {
+    cluster.node("a").restart();
+    cluster.advance(10s);
+    auto disk = sim::make_disk_port(std::make_shared<sim::disk_access>(cluster.node("a").disk()));
+    auto saved = read_whole_file(*disk, "counter/leaders/losses/unresolved", memory_bytes);
+    EXPECT_TRUE(saved);
+    return saved ? saved->size() : 0;
+  }
+
+  simulated_cluster cluster{options(), program(), "counter"};
+
+ private:
+  struct small_machine final : memory_probe {
+    memory_sample sample() override { return {.limit = memory_bytes}; }
+  };
+
+  static cluster_options options() {
+    auto made = leaders(3, test_seed());
+    made.configure = [](cluster_config& config) { config.log.retain_bytes = 5 * histories_bytes; };
+    return made;
+  }
+
+  static node_program program() {
+    return [](caf::actor_system& system, const starting_node_ptr& node) {
+      node->memory = std::make_shared<memory_limit>(node->name, std::make_shared<small_machine>());
+      const app counters{.name = "counter", .services = {plain_counter()}};
+      return make_program(counters, simulated_config("counter", options()))(system, node);
+    };
+  }
+};
+
+// The histories once took up to 64 MiB on any node, and their checkpoint twice as much again.
+TEST_F(LargeConflicts, StayWithinTheirShareOfMemoryAndAreAllListed) {
+  constexpr auto records = 3 * fitting_requests;
+  for (std::size_t i = 0; i < records; ++i) add_large(std::to_string(i));
+  cluster.advance(1s);
+  for (std::size_t i = 0; i < records; ++i) add_now(cluster, "b", std::to_string(i));
+  cluster.network().heal();
+  cluster.advance(5s);
+  EXPECT_LT(checkpoint_bytes(), histories_bytes + request_bytes);
+
+  cluster.node("c").start();
+  cluster.advance(15s);
+  const auto lost = losses_at(cluster, "a");
+  EXPECT_EQ(lost.size(), records);
+  for (const auto& each : lost) EXPECT_GT(each.body.size(), request_bytes);
+}
+
+TEST_F(LargeConflicts, OfOneRecordAreListedWithoutTheRequestsThatDoNotFit) {
+  constexpr auto writes = 2 * fitting_requests;
+  for (std::size_t i = 0; i < writes; ++i) add_large("x");
+  cluster.advance(1s);
+  add_now(cluster, "b", "x");
+  cluster.network().heal();
+  cluster.node("c").start();
+  cluster.advance(15s);
+
+  const auto lost = losses_at(cluster, "a");
+  EXPECT_EQ(lost.size(), writes);
+  const auto has_request = [](const loss& each) { return !each.body.empty(); };
+  EXPECT_EQ(std::ranges::count_if(lost, has_request), std::ptrdiff_t{fitting_requests});
 }
 
 /// Adds to x at the isolated node c, then corrupts c's log and heals the network.

@@ -79,6 +79,8 @@ TEST(LargeRequests, CauseNoElectionAndSurviveAFullRestart) {
   process_cluster cluster;
   cluster.start_all();
   ASSERT_FALSE(cluster.wait_for_leader().empty());
+  // The status can name the leader before the leader has logged its election.
+  ASSERT_TRUE(eventually([&] { return elections(cluster) > 0; }));
   const auto before = elections(cluster);
   for (std::size_t i = 0; i < cluster.nodes().size(); ++i) {
     redis_client client{cluster.redis_port(cluster.nodes()[i]), wait_timeout_ms};

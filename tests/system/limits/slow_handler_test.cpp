@@ -50,6 +50,8 @@ struct SlowHandler : testing::Test {
 // The longest handler (7 s) exceeds both the node's request timeout and the HTTP client's 2 s
 // timeout.
 TEST_F(SlowHandler, IsExecutedOnceAndCausesNoElection) {
+  // The status can name the leader before the leader has logged its election.
+  ASSERT_TRUE(eventually([&] { return count_logged(leader + " is leader") > 0; }));
   const auto before = count_logged("is leader");
   for (const auto& [node, delay] :
        {std::pair{"a", 300ms}, {"b", 1000ms}, {"c", 2500ms}, {"a", 7000ms}}) {

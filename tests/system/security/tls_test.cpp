@@ -191,6 +191,8 @@ TEST(TlsCluster, UnfinishedHandshakesCauseNoElectionAndKeepNoNodeOut) {
   ASSERT_TRUE(cluster.wait_until_ready());
   cluster.kill_hard("a");
   const auto leader = cluster.wait_for_leader();
+  // The status can name the leader before the leader has logged its election.
+  ASSERT_TRUE(eventually([&] { return count_in_output(cluster, leader, "is leader") > 0; }));
   const auto elections = count_in_output(cluster, leader, "is leader");
   const auto memory_before = cluster.resident_kib(leader);
   const tls_writer writer{cluster.redis_port(leader), false};

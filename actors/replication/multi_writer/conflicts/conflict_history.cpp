@@ -44,7 +44,14 @@ crdt::dot read_dot(crdt::varint_reader& in) {
 
 }  // namespace
 
+void conflict_history::begin_scan() {
+  sort_and_deduplicate();
+  earlier_count_ = writes_.size();
+}
+
 void conflict_history::add_write(concurrent_write write) {
+  const auto earlier = std::span{writes_}.first(earlier_count_);
+  if (std::ranges::binary_search(earlier, write, is_earlier)) return;
   if (!writes_.empty() && writes_.back().id == write.id && writes_.back().path == write.path)
     writes_.back().kind = write.kind;  // The request changed the record twice.
   else
@@ -56,9 +63,22 @@ void conflict_history::append(concurrent_write write) {
   writes_.push_back(std::move(write));
 }
 
+void conflict_history::undo_scan() {
+  writes_.resize(earlier_count_);
+  release_erased();
+}
+
 void conflict_history::drop_writes() {
-  writes_ = std::vector<concurrent_write>{};  // Unlike clear(), also frees the capacity.
+  writes_.clear();
+  release_erased();
+}
+
+/// Frees the memory of the writes that were just erased, and counts the rest.
+void conflict_history::release_erased() {
+  writes_.shrink_to_fit();
+  earlier_count_ = 0;
   bytes_ = 0;
+  for (const auto& each : writes_) bytes_ += bytes_of(each);
 }
 
 void conflict_history::add_sibling(const crdt::dot& id, crdt::hlc_timestamp timestamp,
@@ -94,7 +114,7 @@ conflict_history::decision conflict_history::decide(const crdt::version_vector& 
 
   // Forget what has been decided.
   writes_.erase(writes_.begin(), writes_.begin() + static_cast<std::ptrdiff_t>(count));
-  count_bytes();
+  release_erased();
   std::erase_if(siblings_, [&](const auto& each) {
     return stable_vector.covers(each.id) &&
            std::ranges::count(writes_, each.id, &concurrent_write::id) == 0;
@@ -104,15 +124,10 @@ conflict_history::decision conflict_history::decide(const crdt::version_vector& 
 }
 
 void conflict_history::sort_and_deduplicate() {
-  sort_by_time(writes_);
+  std::ranges::sort(writes_, is_earlier);
   const auto same = [](const auto& a, const auto& b) { return a.id == b.id && a.path == b.path; };
   writes_.erase(std::unique(writes_.begin(), writes_.end(), same), writes_.end());
-  count_bytes();
-}
-
-void conflict_history::count_bytes() {
-  bytes_ = 0;
-  for (const auto& each : writes_) bytes_ += bytes_of(each);
+  release_erased();
 }
 
 /// Returns the winner after the unknown writes and the first `count` writes. Returns nullopt if a

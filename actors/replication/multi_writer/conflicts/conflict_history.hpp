@@ -34,8 +34,13 @@ class conflict_history {
     bool incomplete = false;  ///< True if the decided part of the history had a gap.
   };
 
-  /// Adds a write. Adding a write twice is harmless.
+  /// Marks the present writes as those from before a scan of the log.
+  void begin_scan();
+  /// Adds a write. Adding a write twice is harmless, and takes no memory if the first copy is from
+  /// before the scan.
   void add_write(concurrent_write write);
+  /// Frees the writes that were added since begin_scan().
+  void undo_scan();
   /// Records that the version `id`, which `node` wrote, is concurrent with the other `siblings`.
   /// The version can then be reported as lost even if its log entry is gone.
   void add_sibling(const crdt::dot& id, crdt::hlc_timestamp timestamp, const std::string& node,
@@ -77,7 +82,7 @@ class conflict_history {
 
   void append(concurrent_write write);
   void sort_and_deduplicate();
-  void count_bytes();
+  void release_erased();
   std::optional<crdt::dot> winner_after(std::size_t count, std::optional<crdt::dot> current) const;
   lineage trace_lineage(std::size_t count, crdt::dot winner) const;
   bool may_precede(const crdt::dot& id, const lineage& known) const;
@@ -86,7 +91,8 @@ class conflict_history {
   std::vector<lost_request> to_requests(const std::vector<lost_write>& lost) const;
 
   std::vector<concurrent_write> writes_;
-  std::size_t bytes_ = 0;  ///< See bytes().
+  std::size_t earlier_count_ = 0;  ///< The writes from before the scan. They are sorted.
+  std::size_t bytes_ = 0;          ///< See bytes().
   std::vector<observed_sibling> siblings_;
   crdt::version_vector gap_;  ///< Covers the unknown writes and their contexts.
 };

@@ -168,12 +168,8 @@ index_list writes_overlapping(std::string_view path,
 
 }  // namespace
 
-void sort_by_time(std::vector<concurrent_write>& writes) {
-  // Of two copies of a write, the first stays first, because the second may lack its request.
-  std::ranges::stable_sort(writes, [](const concurrent_write& a, const concurrent_write& b) {
-    return std::tie(a.timestamp, a.node, a.id, a.path) <
-           std::tie(b.timestamp, b.node, b.id, b.path);
-  });
+bool is_earlier(const concurrent_write& a, const concurrent_write& b) {
+  return std::tie(a.timestamp, a.node, a.id, a.path) < std::tie(b.timestamp, b.node, b.id, b.path);
 }
 
 std::size_t count_stable(const std::vector<concurrent_write>& writes,

@@ -52,8 +52,8 @@ struct concurrent_write {
   bool has_seen(const concurrent_write& other) const { return context.covers(other.id); }
 };
 
-/// Sorts `writes` by timestamp. The resulting order is consistent with causal order.
-void sort_by_time(std::vector<concurrent_write>& writes);
+/// Orders writes by their timestamps. This order is consistent with causal order.
+bool is_earlier(const concurrent_write& a, const concurrent_write& b);
 
 /// Returns how many writes at the front of `writes`, which must be sorted, can be decided now.
 /// Every replica must have these writes, and each later write must have seen all of them. A later

@@ -53,13 +53,14 @@ std::size_t history_bytes_max(const node_context& node, std::uint32_t partitions
   return std::min(usual_bytes, node.memory->buffer_bytes(SIZE_MAX) / 2 / partitions);
 }
 
-/// Returns the metadata of `source` without the request's body. The journal then lists the write,
-/// but cannot replay it.
+/// Returns the metadata of `source` without the request and its reply. The journal then lists the
+/// write, but cannot replay it.
 std::string metadata_without_body(const crdt::entry& source) {
   auto request = decode_metadata(source.metadata);
   if (!request) return {};
   request->type = 0;
   request->body = {};
+  request->reply = {};
   return encode(*request);
 }
 
@@ -89,7 +90,6 @@ lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_gr
       store_(local_store),
       peers_(peers),
       history_bytes_max_(history_bytes_max(self.node(), replica_group.partition.count)),
-      overdraft_bytes_max_(history_bytes_max(self.node(), /*partitions=*/1)),
       salvage_(self, replica_group, local_store, peers,
                {[this](const crdt::conflict& each) {
                   on_conflict(each.key, each.is_late);
@@ -266,6 +266,7 @@ void lost_write_tracker::start_scan() {
   for (auto& [key, conflict] : unresolved_) {
     skip_compacted_entries(conflict);
     scan.next = std::min(scan.next, conflict.next_index);
+    conflict.history.begin_scan();
     scan.history_bytes += conflict.history.bytes();
     conflict.in_scan = true;
     conflict.updated_during_scan = false;
@@ -326,7 +327,7 @@ void lost_write_tracker::scan_record(const log_entry& record) {
 void lost_write_tracker::collect_writes(const crdt::entry& source, log_index index) {
   const auto metadata_for = [&](const unresolved_conflict& conflict) -> std::string {
     if (source.node != self_.node().name) return {};  // Other nodes report their own losses.
-    const bool has_room = conflict.history.bytes() < overdraft_bytes_max_;
+    const bool has_room = conflict.history.bytes() < history_bytes_max_;
     return has_room ? expand_metadata(source) : metadata_without_body(source);
   };
   const auto add = [&](unresolved_conflict& conflict, const crdt::change& change) {
@@ -366,8 +367,11 @@ void lost_write_tracker::charge_or_postpone(unresolved_conflict& conflict,
     scan.overdrawing = &conflict;
     return;
   }
-  conflict.history.drop_writes();
-  rewind(conflict);
+
+  // The writes from before the scan stay, because the log may no longer hold them.
+  conflict.history.undo_scan();
+  scan.history_bytes += conflict.history.bytes();
+  conflict.in_scan = false;
   scan.has_postponed = true;
 }
 
@@ -378,9 +382,12 @@ void lost_write_tracker::finish_scan() {
   const auto unresolved_before = unresolved_.size();
   decide_conflicts(scan.last);
 
-  // The resolved conflicts have made room for the postponed ones, so another scan is worthwhile
-  // even if the stable vector stands still.
-  if (scan.has_postponed && unresolved_.size() < unresolved_before) scanned_stable_ = {};
+  // The resolved conflicts have made room for the postponed ones. Scan again at the next tick, even
+  // if the stable vector stands still, because compaction or a move does not wait for long.
+  if (scan.has_postponed && unresolved_.size() < unresolved_before) {
+    scanned_stable_ = {};
+    next_scan_at_ = {};
+  }
 
   // A snapshot that was installed during the scan needs another audit.
   if (scan.audit && store_.log().directory().last_installed() <= scan.last) audit_from_ = {};
@@ -409,6 +416,8 @@ void lost_write_tracker::finish_scan() {
 void lost_write_tracker::decide_conflicts(log_index scanned_to) {
   std::map<loss_key, loss> losses;  // A request that lost several records is one loss.
   std::size_t history_bytes = 0;
+  for (const auto& [key, conflict] : unresolved_)
+    if (!conflict.in_scan) history_bytes += conflict.history.bytes();
   for (auto position = unresolved_.begin(); position != unresolved_.end();) {
     const auto current = position++;
     auto& [key, conflict] = *current;

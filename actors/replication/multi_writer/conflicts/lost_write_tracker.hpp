@@ -114,10 +114,9 @@ class lost_write_tracker {
   const group& group_;
   store& store_;
   const peer_table& peers_;
-  const std::size_t history_bytes_max_;  ///< Limits all histories together.
-  /// Limits the one history that may overdraw `history_bytes_max_`. Its further writes are
-  /// collected without their requests.
-  const std::size_t overdraft_bytes_max_;
+  /// Limits all histories together, and separately the one that overdraws this limit. The further
+  /// writes of that history are collected without their requests.
+  const std::size_t history_bytes_max_;
   log_salvage salvage_;
   std::vector<loss> unsalvageable_;  ///< Reported by the salvage, and not yet journaled.
 

@@ -253,6 +253,21 @@ TEST(ConflictResolution, MatchesTheReferenceImplementation) {
 
 // Removes a random prefix of the writes, as log compaction does, and passes the remaining history
 // through a checkpoint. A write that the lineage of the winner contains must never be reported.
+// After a restart, a scan reads writes that the checkpoint has restored.
+TEST(ConflictHistory, AScanNeitherRepeatsNorUndoesEarlierWrites) {
+  const auto earlier = write({a, 1}, 1, {}, {});
+  conflict_history history;
+  history.add_write(earlier);
+  const auto bytes_before = history.bytes();
+
+  history.begin_scan();
+  history.add_write(write({b, 1}, 2, {}, {}));
+  history.add_write(earlier);
+  EXPECT_EQ(history.bytes(), 2 * bytes_before);
+  history.undo_scan();
+  EXPECT_EQ(history.bytes(), bytes_before);
+}
+
 TEST(ConflictHistory, AGapNeverMakesASurvivingWriteLost) {
   std::mt19937_64 random{1};
   std::size_t reported = 0;

@@ -70,7 +70,7 @@ fuzz_target(frames
             SOURCES tests/fuzz/frames_fuzz.cpp tests/fuzz/frame_traversal.cpp LINK us_messages
             PRODUCT messages/frame.cpp messages/well_formed.cpp messages/wire.cpp
             SCHEMAS messages/frame messages/link messages/request messages/leader_follower messages/status
-                    messages/snapshot
+                    messages/snapshot messages/crash
             LIBRARIES -lcapnp -lkj -lxxhash)
 fuzz_target(resp
             SOURCES tests/fuzz/resp_fuzz.cpp LINK us_kv_parts
@@ -88,7 +88,7 @@ fuzz_target(crdt
                     runtime/service/crdt/counters/reset_log.cpp runtime/service/crdt/absent_revisions.cpp
                     runtime/storage/state/memory_state.cpp runtime/storage/state/slot_table.cpp
                     runtime/storage/state/record_heap.cpp runtime/storage/state/slot_tree.cpp
-                    runtime/storage/state/keyed_hash.cpp
+                    runtime/storage/state/keyed_hash.cpp runtime/core/records/key_hash.cpp
             LIBRARIES -lxxhash)
 fuzz_target(tls
             SOURCES tests/fuzz/tls_fuzz.cpp LINK us_live
@@ -105,7 +105,7 @@ fuzz_target(json
 fuzz_target(capnp
             SOURCES tests/fuzz/capnp_fuzz.cpp LINK us_runtime test_schemas
             PRODUCT runtime/core/transport/capnp_body.cpp runtime/core/records/unknown_fields.cpp runtime/core/records/record.cpp
-                    runtime/core/calls/request_budget.cpp
+                    runtime/core/records/erased_text_check.cpp runtime/core/calls/request_budget.cpp
                     runtime/core/json/json_decoder.cpp runtime/core/json/json_document.cpp runtime/core/json/json_encoder.cpp
             SCHEMAS tests/runtime/core/json/json_test
             LIBRARIES -lcapnp -lkj -lfmt)

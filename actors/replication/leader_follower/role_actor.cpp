@@ -220,13 +220,21 @@ void role_base::on_late_message(const local_message& msg) {
 
   // Drop most other frames; their senders will retry. A queued request could wait for as long as
   // the disk takes, and then be executed long after the client has had it executed elsewhere.
-  if (f->type() != capnp::typeId<message::VoteRequest>() || transition_->next != role::follower)
-    return report_dropped(node(), *f, "no_actor");
+  const auto from = f->head().from;
+  const bool asks_for_vote =
+      f->type() == capnp::typeId<message::VoteRequest>() && transition_->next == role::follower;
+  const bool asks_for_status =
+      f->type() == capnp::typeId<message::StatusRequest>() && from.node == node().id;
+  if (!asks_for_vote && !asks_for_status) return report_dropped(node(), *f, "no_actor");
 
-  // Keep the latest vote request of each candidate for the next role. The candidate would retry
-  // only after a timeout, during which the group would have no leader.
-  std::erase_if(transition_->pending, [f](const frame& older) {
-    return older.type() == f->type() && older.head().from.node == f->head().from.node;
+  // Keep each sender's latest request for the next role. A candidate would retry only after a
+  // timeout, during which the group would have no leader. And the node's status would report a
+  // healthy replica as unknown.
+  std::erase_if(transition_->pending, [&](const frame& older) {
+    const auto older_from = older.head().from;
+    const bool is_same_sender =
+        older_from.node == from.node && (asks_for_vote || older_from.actor == from.actor);
+    return older.type() == f->type() && is_same_sender;
   });
   transition_->pending.push_back(*f);
 }

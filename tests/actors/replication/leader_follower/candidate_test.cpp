@@ -87,6 +87,31 @@ TEST(Candidate, ForwardsVoteRequestToNextRoleWhenSteppingDown) {
   at.run();
 }
 
+// Without a reply, `status` would wait for its timeout, and then call a healthy replica unknown.
+TEST(Candidate, ForwardsTheLatestLocalStatusRequestToNextRole) {
+  manual_node at;
+  auto log = std::make_unique<busy_log>();
+  auto& disk = *log;
+  auto ended = std::make_shared<role_ended>();
+  auto replica = at.system().spawn(listen_to_role, ended);
+  auto role = at.system().spawn<candidate_actor>(
+      make_role_args(at, store_with(std::move(log)), replica), candidate);
+  at.run();
+
+  const envelope from_rival{0, {node_id_of("b"), test_replica_key()}, test_replica_key(), {1}};
+  const envelope from_local{0, {node_id_of("a"), test_replica_key()}, test_replica_key(), {}};
+  caf::anon_send(role, make_frame<message::VoteReply>(from_rival, [](auto) {}));
+  for (const auto& head : {from_local, from_local, from_rival})
+    caf::anon_send(role, make_frame<message::StatusRequest>(head, [](auto) {}));
+  caf::anon_send(role, task{[&disk] { disk.become_idle(); }});
+  at.run();
+
+  ASSERT_EQ(ended->pending.size(), 1u);
+  EXPECT_EQ(ended->pending.front().type(), capnp::typeId<message::StatusRequest>());
+  caf::anon_send_exit(replica, caf::exit_reason::kill);
+  at.run();
+}
+
 TEST(Candidate, DefersLocalMessagesToNextRoleWhenSteppingDown) {
   manual_node at;
   auto role = at.system().spawn<candidate_actor>(

@@ -40,12 +40,13 @@ set(CPACK_DEBIAN_PROGRAMS_DESCRIPTION
 
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libunderstudy-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
+# The CMake package in libcapnp-dev runs pkg-config, but does not depend on it.
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
     ${loaded_at_run_time} capnproto libcaf-dev libcapnp-dev libfmt-dev libmimalloc-dev libssl-dev
-    libtomlplusplus-dev libxxhash-dev nlohmann-json3-dev prometheus-cpp-dev)
+    libtomlplusplus-dev libxxhash-dev nlohmann-json3-dev pkg-config prometheus-cpp-dev)
 list(JOIN CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS ", " CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_RECOMMENDS "cmake, g++, libgtest-dev, make, ninja-build")
-set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SUGGESTS "libnl-route-3-dev, librocksdb-dev, pkg-config")  # For the components.
+set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SUGGESTS "libnl-route-3-dev, librocksdb-dev")  # For the components.
 set(CPACK_DEBIAN_DEVELOPMENT_DESCRIPTION
     "This package contains the static libraries, headers, CMake files and lab.")
 

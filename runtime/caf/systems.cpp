@@ -5,6 +5,7 @@
 #include "runtime/caf/call_on_loop.hpp"
 #include "runtime/caf/post.hpp"
 
+#include <caf/actor_registry.hpp>
 #include <caf/actor_system_config.hpp>
 #include <caf/event_based_actor.hpp>
 #include <caf/io/middleman.hpp>

@@ -230,8 +230,10 @@ class Scenario:
         step("installing kv again, with its volumes and another setting")
         self.shell(f"helm uninstall store -n shop --cascade foreground --wait\n{install} --set cluster.profile=wan --wait")
         expect('"wan"' in self.shell(block("exec").replace("kv status", "kv settings show")), "the old settings have stayed")
-        reply = self.shell(f"kubectl -n clients exec partners -- sh -c {shlex.quote(block('client').replace('set greeting hello', 'get greeting'))}")
-        expect("hello" in reply, "a write is missing")
+        read = f"kubectl -n clients exec partners -- sh -c {shlex.quote(block('client').replace('set greeting hello', 'get greeting'))}"
+        # The new Service has another address, and the cluster's DNS may still have cached the old one.
+        wait_until("the client reaches the new Service", lambda: self._attempt(read)[0] == 0, interval=2)
+        expect("hello" in self.shell(read), "a write is missing")
 
 
 @contextlib.contextmanager

@@ -5,6 +5,7 @@ import shlex
 import shutil
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from support import attempt, expect, run, start, wait_until
 
@@ -45,6 +46,16 @@ KERNEL_OPTIONS = " ".join((
     "acpi=noirq mitigations=off noreplace-smp cryptomgr.notests init_on_alloc=0 lsm=capability audit=0",
     "initcall_blacklist=tracer_init_tracefs,trace_eval_init,init_kprobe_trace",
     "systemd.mask=getty.target systemd.mask=timers.target systemd.mask=e2scrub_reap.service systemd.mask=systemd-logind.service"))
+
+
+def accelerator_options():
+    """Returns QEMU's options for the accelerators, of which it takes the first that it can open.
+
+    KVM counts only with hardware virtualization. Some cloud machines offer /dev/kvm without it, through the module kvm_pvm.
+    QEMU accepts that device, but Debian's kernel then hangs while it boots.
+    """
+    has_hardware_support = {"vmx", "svm"} & set(Path("/proc/cpuinfo").read_text().split())
+    return ("-accel", "kvm", "-accel", "tcg") if has_hardware_support else ("-accel", "tcg")
 
 
 def wait(what, condition):
@@ -144,7 +155,7 @@ class Guest(Host):
 
     def start(self):
         self._qemu = start(
-            f"{self._files}.log", "qemu-system-x86_64", "-accel", "kvm", "-accel", "tcg",  # The first one that works.
+            f"{self._files}.log", "qemu-system-x86_64", *accelerator_options(),
             "-cpu", "qemu64,+rdrand,+ssse3,+sse4.1,+sse4.2", "-m", "1G", "-nodefaults", "-display", "none", "-serial", "stdio",
             "-kernel", self._system / "vmlinuz", "-initrd", self._system / "boot/initramfs", "-append", KERNEL_OPTIONS,
             "-drive", f"file={self._files}.root,format=raw,if=virtio", "-drive", f"file={self._files}.data,format=raw,if=virtio",

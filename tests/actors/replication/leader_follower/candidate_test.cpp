@@ -61,55 +61,61 @@ class busy_log final : public fake_log {
   bool idle_ = false;
 };
 
-// A rival's vote request arrives while the candidate is stepping down. Dropping the request would
-// leave the group without a leader until the next election.
-TEST(Candidate, ForwardsVoteRequestToNextRoleWhenSteppingDown) {
-  manual_node at;
-  auto log = std::make_unique<busy_log>();
-  auto& disk = *log;
-  auto ended = std::make_shared<role_ended>();
-  auto replica = at.system().spawn(listen_to_role, ended);
-  auto role = at.system().spawn<candidate_actor>(
-      make_role_args(at, store_with(std::move(log)), replica), candidate);
-  at.run();
+/// A candidate that has seen a newer epoch, and waits for its disk before it becomes a follower.
+class CandidateSteppingDown : public testing::Test {
+ protected:
+  CandidateSteppingDown() {
+    auto log = std::make_unique<busy_log>();
+    disk_ = log.get();
+    replica_ = at.system().spawn(listen_to_role, ended);
+    role = at.system().spawn<candidate_actor>(
+        make_role_args(at, store_with(std::move(log)), replica_), candidate);
+    at.run();
+    caf::anon_send(role, make_frame<message::VoteReply>(from_rival, [](auto) {}));
+  }
+
+  ~CandidateSteppingDown() override {
+    caf::anon_send_exit(replica_, caf::exit_reason::kill);
+    at.run();
+  }
+
+  void finish_disk_writes() {
+    caf::anon_send(role, task{[this] { disk_->become_idle(); }});
+    at.run();
+  }
+
   const envelope from_rival{0, {node_id_of("b"), test_replica_key()}, test_replica_key(), {1}};
-  caf::anon_send(role, make_frame<message::VoteReply>(from_rival, [](auto) {}));
+  manual_node at;
+  std::shared_ptr<role_ended> ended = std::make_shared<role_ended>();
+  caf::actor role;
+
+ private:
+  busy_log* disk_ = nullptr;
+  caf::actor replica_;
+};
+
+// Dropping a rival's vote request would leave the group without a leader until the next election.
+TEST_F(CandidateSteppingDown, ForwardsVoteRequestToNextRole) {
   const auto request = make_frame<message::VoteRequest>(from_rival, [](auto) {});
   caf::anon_send(role, request);
   at.run();
   EXPECT_TRUE(ended->pending.empty()) << "the candidate waits for its disk";
-  caf::anon_send(role, task{[&disk] { disk.become_idle(); }});
-  at.run();
+
+  finish_disk_writes();
   EXPECT_EQ(ended->next, raft::role::follower);
   ASSERT_EQ(ended->pending.size(), 1u);
   EXPECT_EQ(ended->pending.front().type(), request.type());
-  caf::anon_send_exit(replica, caf::exit_reason::kill);
-  at.run();
 }
 
 // Without a reply, `status` would wait for its timeout, and then call a healthy replica unknown.
-TEST(Candidate, ForwardsTheLatestLocalStatusRequestToNextRole) {
-  manual_node at;
-  auto log = std::make_unique<busy_log>();
-  auto& disk = *log;
-  auto ended = std::make_shared<role_ended>();
-  auto replica = at.system().spawn(listen_to_role, ended);
-  auto role = at.system().spawn<candidate_actor>(
-      make_role_args(at, store_with(std::move(log)), replica), candidate);
-  at.run();
-
-  const envelope from_rival{0, {node_id_of("b"), test_replica_key()}, test_replica_key(), {1}};
+TEST_F(CandidateSteppingDown, ForwardsTheLatestLocalStatusRequestToNextRole) {
   const envelope from_local{0, {node_id_of("a"), test_replica_key()}, test_replica_key(), {}};
-  caf::anon_send(role, make_frame<message::VoteReply>(from_rival, [](auto) {}));
   for (const auto& head : {from_local, from_local, from_rival})
     caf::anon_send(role, make_frame<message::StatusRequest>(head, [](auto) {}));
-  caf::anon_send(role, task{[&disk] { disk.become_idle(); }});
-  at.run();
 
+  finish_disk_writes();
   ASSERT_EQ(ended->pending.size(), 1u);
   EXPECT_EQ(ended->pending.front().type(), capnp::typeId<message::StatusRequest>());
-  caf::anon_send_exit(replica, caf::exit_reason::kill);
-  at.run();
 }
 
 TEST(Candidate, DefersLocalMessagesToNextRoleWhenSteppingDown) {

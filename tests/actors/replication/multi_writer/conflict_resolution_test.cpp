@@ -251,8 +251,6 @@ TEST(ConflictResolution, MatchesTheReferenceImplementation) {
   }
 }
 
-// Removes a random prefix of the writes, as log compaction does, and passes the remaining history
-// through a checkpoint. A write that the lineage of the winner contains must never be reported.
 // After a restart, a scan reads writes that the checkpoint has restored.
 TEST(ConflictHistory, AScanNeitherRepeatsNorUndoesEarlierWrites) {
   const auto earlier = write({a, 1}, 1, {}, {});
@@ -268,6 +266,8 @@ TEST(ConflictHistory, AScanNeitherRepeatsNorUndoesEarlierWrites) {
   EXPECT_EQ(history.bytes(), bytes_before);
 }
 
+// Removes a random prefix of the writes, as log compaction does, and passes the remaining history
+// through a checkpoint. A write that the lineage of the winner contains must never be reported.
 TEST(ConflictHistory, AGapNeverMakesASurvivingWriteLost) {
   std::mt19937_64 random{1};
   std::size_t reported = 0;

@@ -19,8 +19,9 @@ namespace understudy {
 
 namespace {
 
-/// The connections that may wait in the kernel for accept().
-constexpr int backlog = 256;
+/// The connections that may wait in the kernel for accept(). Many clients connect at once after a
+/// failover or under overload, and each one that finds no room loses at least a second.
+constexpr int backlog = 4096;
 
 /// Tells the operator why `address`, the value of the key `label`, cannot be bound.
 failure listen_error(const endpoint& address, const std::string& label, int error_number) {

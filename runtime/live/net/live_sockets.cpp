@@ -268,10 +268,8 @@ class live_listener final : public stream_listener {
 
 result<std::unique_ptr<stream_listener>> live_sockets::listen(const endpoint& address,
                                                               const options& settings) {
-  constexpr int backlog = 4096;  // Many clients connect at once after a failover.
   auto bound = listen_on_all(address, settings.protocol);
   if (!bound) return bound.error();
-  for (const auto& each : *bound) (void)::listen(each.get(), backlog);
   return std::unique_ptr<stream_listener>{
       std::make_unique<live_listener>(node_.lock(), std::move(*bound), settings)};
 }

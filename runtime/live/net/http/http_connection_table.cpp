@@ -8,6 +8,10 @@
 //
 // A *share* is one user's part of a limit. The *reserve* is the part of the limit on requests that
 // is kept for operators and for the probes of load balancers.
+//
+// A *newcomer* is a connection that is `unauthenticated` or `fresh`. Newcomers displace other
+// connections only up to a quarter of a limit, and then displace each other. Otherwise, clients
+// that reconnect under overload would displace all connections before those could send a request.
 
 #include "runtime/live/net/http/http_connection_table.hpp"
 
@@ -57,9 +61,7 @@ http_connection_table::http_connection_table(const node_context* node)
 http_connection_table::handle http_connection_table::add(std::function<void()> closer,
                                                          phase state) {
   const std::lock_guard lock{mutex_};
-  // A connection that starts as `reading` needs no login, so no user's share limits such
-  // connections. If they exceed the size of a share, the new one displaces an idle one.
-  if (state == reading && entries_[reading].size() > share_max()) close_reading(1);
+  if (state == fresh) make_room_within_share();
 
   // Insert the entry anywhere, and then move it, which does the accounting and applies the limits.
   const auto added = entries_[reading].insert(entries_[reading].end(), {std::move(closer)});
@@ -193,8 +195,8 @@ bool http_connection_table::has_responses_in_progress() const {
 // -- With the mutex held
 
 std::size_t http_connection_table::size() const {
-  return entries_[unauthenticated].size() + entries_[reading].size() + entries_[responding].size() +
-         entries_[waiting].size();
+  return entries_[unauthenticated].size() + entries_[fresh].size() + entries_[reading].size() +
+         entries_[responding].size() + entries_[waiting].size();
 }
 
 std::size_t http_connection_table::fit_to_account(handle connection, std::size_t usual) const {
@@ -238,6 +240,15 @@ void http_connection_table::grow_before_login(handle connection, std::size_t byt
     evict(entries_[unauthenticated].begin(), "the connections without a login", limit);
 }
 
+/// Closes a connection if those without a request at a handler exceed the size of a share. On a
+/// node without users, no user's share limits them.
+void http_connection_table::make_room_within_share() {
+  const auto limit = share_max();
+  if (entries_[fresh].size() + entries_[reading].size() <= limit) return;
+  const auto victims = entries_[fresh].size() > limit / 4 ? fresh : reading;
+  close(entries_[victims].begin());
+}
+
 void http_connection_table::move(handle connection, phase state, std::size_t bytes) {
   // Another thread may have closed the connection, and its own thread has not noticed yet.
   if (connection->state == closed) return;
@@ -261,13 +272,14 @@ void http_connection_table::move(handle connection, phase state, std::size_t byt
 void http_connection_table::move_and_shed(handle connection, phase state, std::size_t bytes) {
   move(connection, state, bytes);
 
-  // Connections without a login may displace others only up to a quarter of the limit.
-  if (size() > connections_max_ && entries_[unauthenticated].size() > connections_max_ / 4)
-    close(entries_[unauthenticated].begin());
+  // Newcomers may displace others only up to a quarter of the limit.
+  for (const auto newcomers : {unauthenticated, fresh})
+    if (size() > connections_max_ && entries_[newcomers].size() > connections_max_ / 4)
+      close(entries_[newcomers].begin());
 
   // Close the connections that lose the least: idle ones first, and responses last. A connection
   // that waits for a handler stays, because its client would never learn the outcome.
-  for (const auto candidates : {reading, unauthenticated, responding}) {
+  for (const auto candidates : {reading, unauthenticated, fresh, responding}) {
     for (auto at = entries_[candidates].begin(); at != entries_[candidates].end();) {
       if (size() <= connections_max_) return;
       const auto oldest = at++;  // close() moves the entry to another list.
@@ -281,10 +293,10 @@ void http_connection_table::close(handle connection) {
   connection->closer();
 }
 
-/// Closes up to `limit` connections that have no request in progress at a handler. Those without a
-/// login go first.
+/// Closes up to `limit` connections that have no request in progress at a handler. Newcomers go
+/// first.
 void http_connection_table::close_reading(std::size_t limit) {
-  for (const auto state : {unauthenticated, reading})
+  for (const auto state : {unauthenticated, fresh, reading})
     for (; limit > 0 && !entries_[state].empty(); --limit) close(entries_[state].begin());
 }
 

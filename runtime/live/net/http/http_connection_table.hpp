@@ -34,17 +34,18 @@ class http_connection_table {
  public:
   /// The phases of a connection. At a limit, `reading` connections are closed before `responding`
   /// connections. An idle connection counts as `reading`. A connection counts as `unauthenticated`
-  /// until the client logs in, also during a probe. `streaming` connections have a limit of their
-  /// own.
-  enum phase { unauthenticated, reading, responding, waiting, streaming, closed };
+  /// until the client logs in, also during a probe. If the node has no users, a connection is
+  /// `fresh` until the head of its first request has arrived. `streaming` connections have a limit
+  /// of their own.
+  enum phase { unauthenticated, fresh, reading, responding, waiting, streaming, closed };
   /// Identifies a connection from add() until remove().
   using handle = std::list<entry>::iterator;
 
   /// `node` may be null, and must otherwise outlive the table.
   explicit http_connection_table(const node_context* node);
 
-  /// Adds a connection. The table calls `closer` at most once, on any thread and with the mutex
-  /// held, to have the connection closed.
+  /// Adds a connection, which is `unauthenticated` or `fresh`. The table calls `closer` at most
+  /// once, on any thread and with the mutex held, to have the connection closed.
   handle add(std::function<void()> closer, phase state);
   void remove(handle connection);
   /// Records the activity of `connection`, which holds no body any more, and closes other
@@ -110,6 +111,7 @@ class http_connection_table {
   std::optional<http_response> take_share(user_shares& shares, handle connection,
                                           const std::string& name, user_role role);
   void grow_before_login(handle connection, std::size_t bytes);
+  void make_room_within_share();
   void move(handle connection, phase state, std::size_t bytes);
   void move_and_shed(handle connection, phase state, std::size_t bytes);
   void close(handle connection);
@@ -133,7 +135,8 @@ class http_connection_table {
   user_shares connection_shares_{connections_max_, "HTTP connections"};
   user_shares stream_shares_{streams_max_, "watches"};
   log_limiter logged_;
-  std::array<std::list<entry>, 6> entries_;  ///< By phase, the least recently active first.
+  /// By phase, the least recently active first.
+  std::array<std::list<entry>, closed + 1> entries_;
 };
 
 }  // namespace understudy

@@ -402,7 +402,7 @@ class http_connection final : private exchange_transport {
         socket_(events, client, server.timeouts.progress, [this] { take_turn(); }),
         deadline_(socket_.now() + 2 * server.timeouts.header),
         output_{socket_.make_closer(mailbox_)},
-        entry_(table_.add(output_.evict, reading_)) {}
+        entry_(table_.add(output_.evict, phase_for(table_.fresh))) {}
   ~http_connection() {
     driver_.reset();
     table_.remove(entry_);

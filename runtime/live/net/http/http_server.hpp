@@ -12,7 +12,8 @@
 /// - The server keeps at most 1,024 connections, or its share of descriptor_budget.hpp.
 ///   Beyond that limit, the server closes the least recently active
 ///   connection. Connections that are sending a response are closed last, and connections that wait
-///   for a handler are never closed.
+///   for a handler are never closed. Connections that have yet to send their first request, or to
+///   log in, displace other connections only up to a quarter of the limit.
 /// - Streamed responses do not count as connections. The server keeps at most 10,000 of them, or as
 ///   many as fit into their share of the descriptors and the memory. Further streams get status
 ///   503.
@@ -27,10 +28,9 @@
 ///
 /// If the node has certificates, the port speaks only TLS (tls_acceptor.hpp). If the node has
 /// users, the server authenticates each request before reading the body, and responds with status
-/// 401 if the client has no rights at all. The handler authorizes the request. At the limit on
-/// connections, connections without a login can displace other connections only up to a quarter of
-/// the limit, and they share memory_use::http_logins. Each user has a share of the
-/// connections and of the streams (user_shares), and gets status 503 beyond that share.
+/// 401 if the client has no rights at all. The handler authorizes the request. Connections without
+/// a login share memory_use::http_logins. Each user has a share of the connections and of the
+/// streams (user_shares), and gets status 503 beyond that share.
 ///
 /// Requests that another web site sends through an operator's browser get status 403
 /// (origin_check.hpp). A probe is served under any Host, because load balancers use their own

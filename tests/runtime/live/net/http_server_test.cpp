@@ -130,6 +130,23 @@ TEST_F(HttpServer, ClosesTheOldestConnectionAtTheLimit) {
   EXPECT_NE(idle.front()->read_until_closed(), "(silence)");
 }
 
+// Under overload, the clients' retries once displaced every connection, so that nobody was served.
+TEST_F(HttpServer, NewConnectionsDisplaceEachOtherBeforeAnEstablishedOne) {
+  if (!allow_many_files()) GTEST_SKIP() << "too few open files are allowed";
+  serve();
+  constexpr auto request = "GET /a HTTP/1.1\r\nHost: localhost\r\n\r\n";
+  const raw_http established{where.port};
+  established.send(request);
+  ASSERT_TRUE(established.read_until("GET /a ").starts_with("HTTP/1.1 200"));
+
+  std::vector<std::unique_ptr<raw_http>> silent;
+  for (int i = 0; i < 1100; ++i) silent.push_back(std::make_unique<raw_http>(where.port));
+  EXPECT_EQ(silent.front()->read_until_closed(), "");
+
+  established.send(request);
+  EXPECT_TRUE(established.read_last_responses().starts_with("HTTP/1.1 200"));
+}
+
 TEST_F(HttpServer, ClosesIdleConnectionsBeforeDescriptorsRunOut) {
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);

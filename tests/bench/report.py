@@ -231,7 +231,8 @@ def plot():
         right.set(ylabel="successful per second", ylim=(0, rates[-1]))
         panel.legend(loc="lower center", bbox_to_anchor=(0.5, 1), ncol=3, frameon=False,
                      handles=panel.lines[:] + right.plot(rates, successes, "k:", label="successful"))
-        print(f"\nAt 2.5 times their highest rate, the successful {name} keep {successes[-1] / max(successes):.2f} of their peak.")
+        worst = min(each for rate, each in zip(rates, successes) if rate > 1.25 * highest)
+        print(f"\nFrom 1.5 to 2.5 times their highest rate, the successful {name} keep at least {worst / max(successes):.2f} of their peak.")
     figure.savefig(options.build / "latency.svg", metadata={"Date": None, "Creator": None})
     print(f"The plot is {options.build}/latency.svg.")
 

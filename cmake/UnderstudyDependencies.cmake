@@ -51,3 +51,16 @@ endif()
 
 find_package(CAF REQUIRED MODULE)
 find_package(prometheus-cpp REQUIRED)
+
+# Debian ships libbacktrace with GCC, in the directory of libgcc, which clang uses too.
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-libgcc-file-name OUTPUT_VARIABLE understudy_libgcc
+                OUTPUT_STRIP_TRAILING_WHITESPACE)
+get_filename_component(understudy_gcc_dir "${understudy_libgcc}" DIRECTORY)
+find_library(UNDERSTUDY_backtrace_LIBRARY backtrace HINTS ${understudy_gcc_dir})
+find_file(UNDERSTUDY_backtrace_HEADER backtrace.h HINTS ${understudy_gcc_dir}/include)
+if(NOT UNDERSTUDY_backtrace_LIBRARY OR NOT UNDERSTUDY_backtrace_HEADER)
+  message(FATAL_ERROR "libbacktrace is missing; install it (on Debian, it comes with g++)")
+elseif(NOT TARGET understudy::backtrace)
+  add_library(understudy::backtrace UNKNOWN IMPORTED)
+  set_target_properties(understudy::backtrace PROPERTIES IMPORTED_LOCATION ${UNDERSTUDY_backtrace_LIBRARY})
+endif()

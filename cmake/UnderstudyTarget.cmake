@@ -57,7 +57,8 @@ if(NOT UNDERSTUDY_SANITIZE)
   list(APPEND hardening_compile_options
        "$<$<CONFIG:Quick,Release,RelWithDebInfo,MinSizeRel>:SHELL:-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2>")
 endif()
-set(hardening_link_options "LINKER:-z,relro,-z,now")
+# The build id tells the crashes of one build from those of the next (runtime/live/posix/stack_trace.hpp).
+set(hardening_link_options "LINKER:-z,relro,-z,now,--build-id")
 add_compile_options(${hardening_compile_options})
 add_link_options(${hardening_link_options})
 

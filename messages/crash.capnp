@@ -7,10 +7,11 @@ $Cxx.namespace("understudy::message");
 struct Work {
   # One run of a handler. See runtime/core/calls/running_work.hpp.
   handler @0 :Text;
-  kind @1 :UInt8;
+  kind @1 :UInt8;        # Says what `id` is: 1 for the hash of the key, and 2 for an item.
   id @2 :UInt64;
   sender @3 :UInt32;
-  key @4 :Data;
+  key @4 :Data;          # The start of the key, for people.
+  keyOfItem @5 :UInt64;  # The hash of an item's key.
 }
 
 struct Crash {
@@ -21,6 +22,7 @@ struct Crash {
   cause @3 :Cause;
   ageMillis @4 :UInt32;
   isResumed @5 :Bool;
+  release @6 :UInt64;
 
   enum Cause {
     abort @0;
@@ -30,6 +32,7 @@ struct Crash {
     illegalInstruction @4;
     exit @5;
     hang @6;
+    memory @7;
   }
 }
 

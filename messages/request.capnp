@@ -166,7 +166,7 @@ enum Reason {
   # same idempotency key. This attempt was not executed, and a further one cannot help.
   outOfOrder @21;            # An earlier call of the same actor has failed, or a later one has run.
   unprocessable @22;         # The request exceeds a limit or has no handler. A retry does not help.
-  parked @23;                # A similar request has crashed a node within the last minute.
+  parked @23;                # The handler has crashed a node, and is paused for this request.
 }
 
 struct ReplyBatch {

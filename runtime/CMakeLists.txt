@@ -16,7 +16,10 @@ endif()
 
 find_package(CURL 7.87 REQUIRED)  # Only for the headers: curl_transport.cpp loads the library at run time.
 find_path(BEAST_INCLUDE_DIR boost/beast/http/basic_parser.hpp REQUIRED)  # Only for request_parser.cpp.
-understudy_library(live LINK understudy::runtime LINK_PRIVATE CapnProto::kj-http OpenSSL::SSL ${CMAKE_DL_LIBS})
+understudy_library(live LINK understudy::runtime LINK_PRIVATE CapnProto::kj-http OpenSSL::SSL understudy::backtrace
+                   ${CMAKE_DL_LIBS})
+# The header is named by its path, because the other headers of GCC's directory would break clang.
+target_compile_definitions(us_live PRIVATE UNDERSTUDY_BACKTRACE_HEADER="${UNDERSTUDY_backtrace_HEADER}")
 target_include_directories(us_live SYSTEM PRIVATE ${BEAST_INCLUDE_DIR} ${CURL_INCLUDE_DIRS})
 
 # The components, which a program gets by linking them (actors/node/components.hpp). A node has only a weak reference to

@@ -11,6 +11,8 @@
 #include "actors/client/ordered_calls.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "messages/text.hpp"
+#include "runtime/entity/entity_host.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 
@@ -162,8 +164,8 @@ class gateway final : public node_actor {
           if (observed.contains(i) && !observed.at(i).trace.empty())
             request.setTrace(data_of(observed.at(i).trace));
         },
-        [&](std::size_t i) { return partitions_.route(requests[i]->type, body_of(*requests[i])); },
-        words, requests.front()->options, series);
+        [&](std::size_t i) { return route(*requests[i]); }, words, requests.front()->options,
+        series);
 
     // Only now are the sequence numbers known. A request that the client has rejected at once
     // already has its outcome.
@@ -172,6 +174,27 @@ class gateway final : public node_actor {
                         observed.contains(i) ? observed.at(i).callback : requests[i]->callback);
     for (auto& [sequence, early] : std::exchange(early_outcomes_, {}))
       handlers_.extract(sequence).mapped()(std::move(early));
+  }
+
+  /// Returns the partitions of `request`. Throws parked_error if that needs code of the application
+  /// that is parked.
+  request_route route(const execute_request& request) const {
+    const auto body = body_of(request);
+    const auto sender = request.flow.sender;
+    if (const auto* owner = node().entity_host->find_service(options_.service)) {
+      if (const auto* type = owner->definition.find(request.type)) {
+        const key_function_scope finding_keys{node(), *type, body, sender};
+        return partitions_.route(request.type, body);
+      }
+      if (owner->partition_by_label != nullptr &&
+          request.type == capnp::typeId<message::Invoke>()) {
+        const auto key = text_of(body.getAs<message::Invoke>().getKey());
+        const unparked_scope running{
+            node(), running_work::of_request(owner->partition_by_label, key, sender)};
+        return partitions_.route(request.type, body);
+      }
+    }
+    return partitions_.route(request.type, body);
   }
 
   service_client::options options_;

@@ -13,8 +13,7 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/client/request_meter.hpp"
-#include "runtime/node/crashes/crash_ledger.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/crdt/version_vector.hpp"
 
 #include <kj/exception.h>
@@ -220,7 +219,13 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
   std::map<std::uint32_t, std::vector<std::size_t>> batches;  // The positions, by partition.
   std::size_t copies = 0;  // The number of requests in all batches together.
   for (std::size_t i = 0; i < count; ++i) {
-    auto placement = route(i);
+    request_route placement;
+    try {
+      placement = route(i);
+    } catch (const parked_error& parked) {
+      reject(sequence_at(i), parked.reason, parked.what());
+      continue;
+    }
     if (!placement.error.empty()) {
       reject(sequence_at(i), message::Reason::MALFORMED, std::move(placement.error));
       continue;
@@ -358,7 +363,7 @@ bool partitioned_client::start_scatter(request_sequence sequence,
       running_work::of_request(intern_handler_label("merge of replies of " + options_.service), {},
                                sender_id{request.getSender()}, request.getBody());
   if (auto parked = check_parked(*node_, merging)) {
-    reject(sequence, parked->reason, std::move(parked->text));
+    reject(sequence, parked->reason, parked->text());
     return false;
   }
 
@@ -424,8 +429,13 @@ void partitioned_client::finish_scatter(request_sequence sequence, scatter_reque
   std::string merged;
   if (!scatter.worst_outcome) {
     try {
-      const handler_scope blamed{node_->ports, scatter.merging};
+      // The merge may have been parked while the partitions were working.
+      const unparked_scope running{*node_, scatter.merging};
       merged = scatter.merge({scatter.replies.begin(), scatter.replies.end()});
+    } catch (const parked_error& parked) {
+      scatter.worst_outcome = outcome_kind::unknown;
+      scatter.reason = parked.reason;
+      scatter.text = parked.what();
     } catch (const kj::Exception& e) {
       scatter.worst_outcome = outcome_kind::unknown;
       scatter.reason = message::Reason::MALFORMED;

@@ -1,21 +1,23 @@
-// The reporter does three things whenever the ledger changes (on_ledger_changed()):
+// The reporter does four things whenever the ledger changes (on_ledger_changed()):
 // 1. It starts a *round*, in which it sends the ledger to each peer until that peer confirms it.
 // 2. It writes the ledger to disk.
-// 3. It tells the operator which work is *parked*, that is, no longer run because it crashed a
-//    node.
+// 3. It tells the operator which handlers are parked.
+// 4. It wakes the actors that have asked for that with `watch_crashes`.
 //
-// A *handler* is a function of the application that executes requests. A handler that *blocks* the
-// event loop for too long makes its node abort. Busy heartbeats (busy_heartbeat.hpp) tell the peers
-// of such a handler beforehand, and the reporter relays that news to nodes that cannot hear them.
+// A handler that *blocks* the event loop for too long makes its node abort. Busy heartbeats
+// (busy_heartbeat.hpp) tell the peers of such a handler beforehand, and the reporter relays that
+// news to nodes that cannot hear them.
 #include "actors/heartbeat/crash_reporter.hpp"
 
+#include "runtime/core/records/key_hash.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/node_status.hpp"
-#include "runtime/node/crashes/pause_rules.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/ports/whole_file.hpp"
 
 #include <caf/actor_system.hpp>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <set>
@@ -38,13 +40,14 @@ class crash_reporter final : public node_actor {
   caf::behavior make_behavior() override {
     post(node().registry->find(monitor_key()), watch_nodes{.watcher = handle()});
     // A ledger from the file may park work, and may be news to the peers.
-    if (!ledger().all()->empty()) on_ledger_changed();
+    if (!ledger().pauses()->empty()) on_ledger_changed();
     return serve(dispatch_table{{on<message::CrashLedger>(
                                      std::bind_front(&crash_reporter::on_peer_ledger, this)),
                                  on<message::CrashLedgerReceived>(
                                      std::bind_front(&crash_reporter::on_received, this))}},
                  {[this](const crash_announced&) { on_ledger_changed(); },
                   [this](const resume_parked_work&) { resume_work(); },
+                  [this](const watch_crashes& request) { add_watcher(request.watcher); },
                   [this](const node_status_changed& change) { on_node_status(change); }});
   }
 
@@ -64,12 +67,12 @@ class crash_reporter final : public node_actor {
   void on_peer_ledger(message::CrashLedger::Reader report, const understudy::sender& from) {
     // No member sends more crashes than a ledger can hold.
     const auto crashes = report.getCrashes();
-    if (!node().has_node(from.node) || crashes.size() > 2 * crash_ledger::crashes_per_kind_max)
-      return;
+    if (!node().has_node(from.node) || crashes.size() > crash_ledger::crashes_max) return;
 
     // Merge the peer's ledger. Only a change starts a new round, so the exchange comes to an end.
-    bool has_changed = false;
-    for (const auto each : crashes) has_changed |= ledger().add(read_crash(each, now()), now());
+    std::vector<crash_record> reported;
+    for (const auto each : crashes) reported.push_back(read_crash(each, now()));
+    const bool has_changed = ledger().add(reported, now());
     for (const auto each : report.getBlocking()) note_blocking_handler(each);
     (void)send_frame<message::CrashLedgerReceived>(
         from.reply_address(), {}, [&](auto reply) { reply.setNonce(report.getNonce()); });
@@ -93,34 +96,31 @@ class crash_reporter final : public node_actor {
     if (reply.getNonce() == nonce_) informed_.insert(from.node);
   }
 
-  /// Handles the operator's command to run parked requests and periodic tasks again.
+  /// Handles the operator's command to end all pauses.
   void resume_work() {
-    // Mark the crashes of requests and periodic tasks as resumed, so that they no longer count.
-    // Other background work keeps its crashes, which lead to a dead letter.
-    const auto tasks = node().entity_host->tasks();
-    const auto crashes = ledger().all();
-    bool has_changed = false;
-    for (auto crash : *crashes) {
-      crash.is_resumed =
-          crash.subject.kind == work_subject::category::request ||
-          std::ranges::count(tasks, crash.subject.id, &entities::task_instance::work) > 0;
-      has_changed |= ledger().add(crash, now());
-    }
-    if (has_changed) on_ledger_changed();
+    auto crashes = ledger().crashes();
+    for (auto& each : crashes) each.is_resumed = true;
+    if (ledger().add(crashes, now())) on_ledger_changed();
+  }
+
+  void add_watcher(const caf::actor_addr& watcher) {
+    std::erase_if(watchers_, [](const auto& each) { return !caf::actor_cast<caf::actor>(each); });
+    watchers_.push_back(watcher);
   }
 
   void on_ledger_changed() {
     start_round();
     store_ledger();
-    report_parked_tasks();
-    report_parked_requests();
+    report_parked_handlers();
+    for (const auto& each : watchers_) post(caf::actor_cast<caf::actor>(each), task{[] {}});
   }
 
   // -- Telling the peers
 
   /// Begins to inform all peers anew. The new nonce makes earlier confirmations worthless.
   void start_round() {
-    if (ledger().all()->empty() && node().ports.busy_heartbeat->blocking_handlers().empty()) return;
+    const bool has_crashes = !ledger().pauses()->empty();
+    if (!has_crashes && node().ports.busy_heartbeat->blocking_handlers().empty()) return;
     nonce_ = node().ports.random->next();
     informed_ = {node().id};
     send_ledger();
@@ -143,9 +143,9 @@ class crash_reporter final : public node_actor {
 
   void write_ledger(message::CrashLedger::Builder out) const {
     out.setNonce(nonce_);
-    const auto crashes = ledger().all();
-    auto listed = out.initCrashes(static_cast<unsigned>(crashes->size()));
-    for (unsigned i = 0; i < listed.size(); ++i) write_crash(listed[i], (*crashes)[i], now());
+    const auto crashes = ledger().crashes();
+    auto listed = out.initCrashes(static_cast<unsigned>(crashes.size()));
+    for (unsigned i = 0; i < listed.size(); ++i) write_crash(listed[i], crashes[i], now());
 
     const auto blocking = node().ports.busy_heartbeat->blocking_handlers();
     auto relayed = out.initBlocking(static_cast<unsigned>(blocking.size()));
@@ -160,7 +160,8 @@ class crash_reporter final : public node_actor {
     run_on_lane(
         lane::bulk,
         [storage = node().ports.disk, time = node().ports.clock, known = node().crashes] {
-          return replace_file(*storage, crash_file_name, encode_crash_file(*known->all(), *time));
+          return replace_file(*storage, crash_file_name,
+                              encode_crash_file(known->crashes(), *time));
         },
         [this](const status& written) {
           if (!written)
@@ -171,32 +172,28 @@ class crash_reporter final : public node_actor {
 
   // -- Telling the operator
 
-  /// Logs the tasks that have been parked or released since the last call.
-  void report_parked_tasks() {
-    auto parked = node().entity_host->parked_tasks();
-    for (const auto& each : parked)
-      if (std::ranges::count(parked_tasks_, each) == 0)
-        log_sentence(each +
-                     " is parked, because it crashed a node twice; fix the task, then run "
-                     "`dead-letters resume`");
-    for (const auto& each : parked_tasks_)
-      if (std::ranges::count(parked, each) == 0) log_sentence(each + " runs again");
-    parked_tasks_ = std::move(parked);
-    tasks_gauge_.set(static_cast<double>(parked_tasks_.size()));
+  /// Returns the widest pause of each parked handler, and the latest among equally wide ones.
+  static std::map<std::string, active_pause> widest_pauses(const std::vector<crash_pause>& pauses,
+                                                           time_point now, retry_turn turn) {
+    std::map<std::string, active_pause> widest;
+    for (const auto& each : pauses) {
+      const auto state = state_of(each, now, turn);
+      if (!state) continue;
+      auto& shown = widest.try_emplace(each.crash.handler, *state).first->second;
+      if (state->scope >= shown.scope) shown = *state;
+    }
+    return widest;
   }
 
   /// Logs the handlers that have been parked or released, and replaces their findings.
-  void report_parked_requests() {
-    const auto crashes = ledger().all();
+  void report_parked_handlers() {
+    const auto pauses = ledger().pauses();
     std::map<std::string, std::uint64_t> parked;
     std::vector<finding> notices;
-    for (const auto& each : *crashes) {
-      // Report each handler once, with its latest crash.
-      const auto pause = find_pause(*crashes, each.handler, now());
-      if (!pause || pause->latest != &each) continue;
-      notices.push_back(finding_of(*pause));
-      parked[each.handler] = each.incarnation;
-      if (parked_handlers_[each.handler] != each.incarnation) log_sentence(notices.back().reason);
+    for (const auto& [handler, pause] : widest_pauses(*pauses, now(), retry_turn_of(node()))) {
+      notices.push_back(finding_of(pause));
+      parked[handler] = pause.cause->crash.incarnation;
+      if (parked_handlers_[handler] != parked[handler]) log_sentence(notices.back().reason);
     }
 
     for (const auto& [handler, crash] : parked_handlers_)
@@ -204,12 +201,13 @@ class crash_reporter final : public node_actor {
         log_sentence("the handler " + handler + " is no longer parked");
     parked_handlers_ = std::move(parked);
     handlers_gauge_.set(static_cast<double>(parked_handlers_.size()));
+    tasks_gauge_.set(static_cast<double>(node().entity_host->parked_tasks().size()));
     node().notices->replace(name(), std::move(notices));
     schedule_expiry();
   }
 
-  finding finding_of(const request_pause& pause) const {
-    const auto& crash = *pause.latest;
+  finding finding_of(const active_pause& pause) const {
+    const auto& crash = pause.cause->crash;
     const findings::handler_run run{crash.handler, escape_key(crash.subject.shown_key())};
     return findings::handler_parked({node().name_of(crash.node)}, run,
                                     describe_crash_cause(crash.cause), describe_scope(pause));
@@ -218,13 +216,12 @@ class crash_reporter final : public node_actor {
   /// Removes expired crashes once per second. A handler's pause ends by its time, with or without
   /// this timer, which only updates the reports and the file, and frees the memory.
   void schedule_expiry() {
-    if (!ledger().has_crashed_requests() || is_expiry_scheduled_) return;
+    if (ledger().pauses()->empty() || is_expiry_scheduled_) return;
     is_expiry_scheduled_ = true;
     after(1s, [this] {
       is_expiry_scheduled_ = false;
-      ledger().expire(now());
-      if (!ledger().has_crashed_requests()) store_ledger();
-      report_parked_requests();
+      if (ledger().expire(now())) store_ledger();
+      report_parked_handlers();
     });
   }
 
@@ -236,25 +233,28 @@ class crash_reporter final : public node_actor {
   std::set<node_id> informed_;          ///< The nodes that have confirmed that round.
   std::set<node_id> heard_{node().id};  ///< The nodes whose busy heartbeats this node accepts.
   bool is_expiry_scheduled_ = false;
-  std::vector<std::string> parked_tasks_;
-  /// The crash_record::incarnation of the latest crash, by parked handler.
+  std::vector<caf::actor_addr> watchers_;
+  /// The crash_record::incarnation of the crash that was last logged, by parked handler.
   std::map<std::string, std::uint64_t> parked_handlers_;
-  metrics::gauge tasks_gauge_ = node().metrics->make_gauge(
-      "understudy_parked_tasks",
-      "Periodic tasks that no longer run because they crashed a node twice");
   metrics::gauge handlers_gauge_ = node().metrics->make_gauge(
       "understudy_parked_handlers",
-      "Handlers that reject some requests because they crashed a node within the last minute");
+      "Handlers of any kind that are parked for some or all work, because they crashed a node");
+  metrics::gauge tasks_gauge_ = node().metrics->make_gauge(
+      "understudy_parked_tasks", "The periodic tasks among the parked handlers");
 };
 
 }  // namespace
 
-void load_crashes(const node_context& node) {
+void load_crashes(const node_context& node, std::string_view version, std::string_view settings) {
+  const auto parts = fmt::format("{}/{}/{}", node.ports.crash_recorder->build(), version, settings);
+  const release_id release{key_hash(parts) | 1};  // Never release_id::unknown.
+  const auto& time = *node.ports.clock;
+  node.ports.crash_recorder->set_release(release);
+  node.crashes->start(release, time.now());
+
   // A node whose file is unreadable learns the crashes from its peers.
-  const auto content = read_whole_file(*node.ports.disk, crash_file_name, crash_file_bytes_max);
-  if (!content) return;
-  for (const auto& each : decode_crash_file(*content, *node.ports.clock))
-    node.crashes->add(each, node.ports.clock->now());
+  if (const auto content = read_whole_file(*node.ports.disk, crash_file_name, crash_file_bytes_max))
+    node.crashes->add(decode_crash_file(*content, time), time.now());
 }
 
 caf::actor spawn_crash_reporter(caf::actor_system& system, const node_ptr& node) {

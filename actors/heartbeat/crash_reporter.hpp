@@ -7,18 +7,19 @@
 /// sends its whole ledger after each change, and whenever a node appears.
 ///
 /// Receives: CrashLedger, CrashLedgerReceived, crash_announced, resume_parked_work,
-/// node_status_changed. Sends: CrashLedger, CrashLedgerReceived.
+/// watch_crashes, node_status_changed. Sends: CrashLedger, CrashLedgerReceived.
 
 #include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/node_actor.hpp"
 
 namespace understudy {
 
-/// Makes the crashes of requests and periodic tasks count no longer, on all nodes.
+/// Ends all pauses, on all nodes.
 struct resume_parked_work {};
 
-/// Fills the ledger of a starting node from its file. Blocks.
-void load_crashes(const node_context& node);
+/// Fills the ledger of a starting node from its file. Blocks. `version` is that of the program, and
+/// `settings` are the shared settings with which the node starts. See release_id.
+void load_crashes(const node_context& node, std::string_view version, std::string_view settings);
 
 /// Spawns the reporter. The heartbeat monitor must be running.
 caf::actor spawn_crash_reporter(caf::actor_system& system, const node_ptr& node);

@@ -125,7 +125,6 @@ std::optional<std::uint64_t> watched_hash(std::string_view stored_key,
 void observe_commit(const commit_event& event) {
   const auto& node = context_of(event.node);
   const auto* owner = node.entity_host->find_service(event.service);
-  if (owner == nullptr || !owner->has_entities()) return;
   const auto partition = event.partition.index;
 
   // A reset has replaced all records of the partition, so its work index is built again.
@@ -134,7 +133,7 @@ void observe_commit(const commit_event& event) {
     try {
       owner->index.continue_scan(partition, event.records);  // The relay scans the further chunks.
     } catch (...) {
-      // A merge function has failed. The relay retries and reports.
+      // A record cannot be read with this program's schema. The relay retries and reports.
       (void)rejection_from_exception();
     }
   }
@@ -222,7 +221,8 @@ app attach_entities(const app& application, const cluster_config& config, node_c
       .frame_bytes = config.link.max_frame,
       .request_bytes = request_bytes_max(node, config.link.max_frame),
       .tracer = std::move(spans),
-      .node = &node};
+      .node = &node,
+      .observe_commit = observe_commit};
   for (const auto& each : application.services) {
     const auto configured = settings_of(config, each.name());
     settings.services.push_back({each, configured.partitions,
@@ -236,12 +236,6 @@ app attach_entities(const app& application, const cluster_config& config, node_c
   attached.services.clear();
   for (const auto& each : node.entity_host->services())
     attached.services.push_back(bind_service(node.entity_host, each));
-  // The runtime observes each commit before the program's own hook does.
-  if (std::ranges::any_of(node.entity_host->services(), &entities::hosted_service::has_entities))
-    attached.on_commit = [own_hook = application.on_commit](const commit_event& event) {
-      observe_commit(event);
-      if (own_hook) own_hook(event);
-    };
   return attached;
 }
 

@@ -46,6 +46,7 @@
 #include "runtime/core/config/toml_reader.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/settings/node_settings.hpp"
@@ -361,6 +362,16 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
 
 // -- The start of a node
 
+/// Returns a hook that runs the program's `hook` under its name, unless it is parked after a crash.
+span_hook name_span_hook(const node_context& node, span_hook hook) {
+  return [&node, hook = std::move(hook)](const span& finished) {
+    static constexpr running_work work{"on_span"};
+    if (check_parked(node, work)) return;
+    const handler_scope running{node.ports, work};
+    hook(finished);
+  };
+}
+
 /// Returns the node's tracer, which passes spans to the exporter and to the program's `hook`.
 /// Returns null if there is neither.
 ///
@@ -368,6 +379,7 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
 /// trap, because only a running cluster can change its settings.
 std::shared_ptr<tracer> make_tracer(const node_context& node, const tracing_config& settings,
                                     span_hook hook) {
+  if (hook) hook = name_span_hook(node, std::move(hook));
   if (!settings.endpoint.empty())
     hook = [exporter = make_export_hook(node), own = std::move(hook)](const span& finished) {
       exporter(finished);
@@ -432,7 +444,7 @@ caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
   if (!versions) throw std::runtime_error{versions.error().text};
   node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                   disk_limit::log_reserve_of(complete));
-  load_crashes(*node);
+  load_crashes(*node, shared.application.version, shared.config->shared_settings);
 
   // Complete the plan with the objects that belong to this node, and outlast its actors' restarts.
   auto plan = std::make_shared<node_plan>(shared);

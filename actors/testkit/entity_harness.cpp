@@ -325,7 +325,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
     const bool is_for_self = sent->getReceiver().getName().cStr() == entity.name &&
                              text_of(sent->getReceiver().getKey()) == key;
     if (is_for_self) {
-      execute([&](entities::dispatcher& handlers) { handlers.handle(harness_work_id, *sent); });
+      execute([&](entities::dispatcher& handlers) { handlers.handle(*sent); });
     } else if (entities::is_cancellation(*sent)) {
       cancel_at_probe(sent->getTicket());
     } else {

@@ -172,13 +172,13 @@ groups:
           summary: "{{ $labels.job }} refuses new writes with an idempotency key, for lack of memory."
           description: "The command `status` names the service and the node. Lower `idempotency_seconds`, or raise `memory_max`."
 
-      # A pause lasts only a minute, and nobody should miss the crash.
+      # The first pause lasts only a minute, and nobody should miss the crash.
       - alert: UnderstudyHandlerCrashed
         expr: max by (job) (max_over_time(understudy_parked_handlers[10m])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "A request has crashed a node."
-          description: "The events of each node name the handler, the key and the signal. See docs/reference/entities.md."
+          summary: "Code of the application has crashed a node."
+          description: "The command `status` names the handler and the node, whose log has the stack. See docs/operate/troubleshooting.md."
 
       - alert: UnderstudyDeadLetters
         expr: max by (job, service) (understudy_dead_letters) > 0

@@ -311,8 +311,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: understudy}
             exp_annotations:
-              summary: "A request has crashed a node."
-              description: "The events of each node name the handler, the key and the signal. See docs/reference/entities.md."
+              summary: "Code of the application has crashed a node."
+              description: "The command `status` names the handler and the node, whose log has the stack. See docs/operate/troubleshooting.md."
       - {eval_time: 20m, alertname: UnderstudyHandlerCrashed}
 
   - interval: 1m

@@ -133,7 +133,8 @@ void call_on_loop(actor_loop& loop, std::function<void()> f) {
   static_cast<caf::io::network::multiplexer&>(loop).post(std::move(f));
 }
 
-loop_system::loop_system(unsigned workers, std::function<void(std::size_t)> on_abandoned)
+loop_system::loop_system(unsigned workers, std::function<void(std::size_t)> on_abandoned,
+                         void (*on_worker_start)())
     : config_(loop_config(workers)),
       actors_(make_loop_actors(*config_)),
       on_abandoned_(std::move(on_abandoned)) {
@@ -141,7 +142,8 @@ loop_system::loop_system(unsigned workers, std::function<void(std::size_t)> on_a
   // is spawned for each worker. The latch blocks each actor until all are running, which ensures
   // that no worker runs two of them.
   const auto all_running = std::make_shared<std::latch>(workers);
-  const auto lower_priority = [all_running](int increment) {
+  const auto lower_priority = [all_running, on_worker_start](int increment) {
+    if (on_worker_start != nullptr) on_worker_start();
     [[maybe_unused]] const int niceness = ::nice(increment);
     all_running->arrive_and_wait();
   };

@@ -33,7 +33,9 @@ class loop_system {
   /// Gives CAF's scheduler `workers` threads for the application's CAF actors. They have the low
   /// CPU priority of jobs, so that they cannot delay the event loop or the storage. With 0, the
   /// scheduler has one thread, for CAF's internal actors. See the destructor for `on_abandoned`.
-  loop_system(unsigned workers, std::function<void(std::size_t actors)> on_abandoned);
+  /// Each of the `workers` calls `on_worker_start` first, unless that is null.
+  loop_system(unsigned workers, std::function<void(std::size_t actors)> on_abandoned,
+              void (*on_worker_start)() = nullptr);
   /// Waits up to 5 s until all actors have terminated. An application's CAF actor that is linked to
   /// nothing may never do so. The destructor then passes the number of the remaining actors to
   /// `on_abandoned`, which may be null, and leaves them running until the process ends.

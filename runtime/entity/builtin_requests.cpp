@@ -21,8 +21,6 @@
 // - The *work index* is the local replica's in-memory list of pending work.
 // - A *procedure* is stored background work, which fires like a timer.
 // - A *slice* is the time for which one request may run handlers. The rest waits for the next.
-// - Crashes are counted against the work that was running, by its work_id. Work that has crashed
-//   two nodes is *parked*: it does not run again.
 #include "runtime/entity/builtin_requests.hpp"
 
 #include "runtime/entity/node_environment.hpp"
@@ -33,7 +31,6 @@
 #include "runtime/entity/work/inbox.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <fmt/format.h>
@@ -149,7 +146,7 @@ class outbox_step {
     speculation ahead{host_, slice_end_, [&] {
                         for (auto i = next; i < messages.size(); ++i) {
                           const stored_message later{messages[i]};
-                          if (!dispatcher_.speculate(ahead, work_of(source, *later), *later)) break;
+                          if (!dispatcher_.speculate(ahead, *later)) break;
                         }
                       }};
 
@@ -183,7 +180,7 @@ class outbox_step {
   /// wait, and gives the reason in the reply.
   bool handle_new_message(const std::string& source, message::StoredMessage::Reader sent,
                           inbox& handled) {
-    const auto result = dispatcher_.receive(work_of(source, sent), sent);
+    const auto result = dispatcher_.receive(sent);
     if (!has_run(result)) {
       reply_.setBlocked(std::get<waits>(result).cause);
       return false;
@@ -215,18 +212,6 @@ class outbox_step {
                     to, number, last, from, number > last ? to : from));
   }
 
-  /// Returns the id under which crashes in the handler of `sent` are counted. The answer of an
-  /// effect is identified by its effect, and not by its number. After a crash in its handler, the
-  /// effect may run again and send a new answer. With a new id each time, the answer would never be
-  /// parked, and the crashes would never end.
-  work_id work_of(const std::string& source, message::StoredMessage::Reader sent) const {
-    if (is_answer_of_effect(sent))
-      return key_hash(fmt::format("{}/{}/{}/{}", owner_.name(), partition_,
-                                  sent.getAnsweredEffectId().cStr(), sent.getTicket()));
-    return key_hash(fmt::format("{}/{}/{}/{}/{}", owner_.name(), partition_, source,
-                                sent.getCreatedMillis(), sent.getNumber()));
-  }
-
   /// Returns true if the request must leave the remaining messages or timers to a later request.
   bool must_yield(const speculation& ahead) const {
     return dispatcher_.is_batch_full() || ahead.is_slice_over(host_.node().ports.clock->now());
@@ -252,7 +237,7 @@ class outbox_step {
     }
 
     std::uint64_t fired_count = 0;
-    std::vector<record_bytes> waiting;           // These need an upgrade, or have crashed a node.
+    std::vector<record_bytes> waiting;           // These need an upgrade, or are parked.
     std::vector<capnp::Data::Reader> congested;  // These wait for a backlog to shrink.
 
     // As in receive(), the handlers that follow a slow one run ahead on other threads.
@@ -557,18 +542,6 @@ void execute_invoke(const entity_host& host, const hosted_service& owner, record
 
 service bind_service(const std::shared_ptr<const entity_host>& host, const hosted_service& owner) {
   auto bound = owner.definition;
-
-  // A periodic task that has crashed a node waits or is parked, like any background work.
-  auto& tasks = detail::service_access::periodic_tasks(bound);
-  for (std::size_t index = 0; index < tasks.size(); ++index)
-    tasks[index].run = [host, &owner, index](record_view& view) {
-      const auto work = entity_host::task_work(owner, index, view.partition().index);
-      if (host->verdict(owner, work) != crash_verdict::run) return false;
-      const auto& task = owner.definition.periodic_tasks()[index];
-      const auto background = running_work::of_background(task.label, work);
-      const handler_scope scope{host->node().ports, background};
-      return task.run(view);
-    };
   if (!owner.has_entities()) return bound;
 
   // The calls of entities go to the partition of their key.

@@ -5,7 +5,7 @@
 
 #include "runtime/core/calls/invocation.hpp"
 #include "runtime/entity/work/work_tally.hpp"
-#include "runtime/node/crashes/crash_ledger.hpp"
+#include "runtime/node/crashes/pause_rules.hpp"
 #include "runtime/node/telemetry/trace_context.hpp"
 #include "runtime/service/execute.hpp"
 
@@ -95,12 +95,18 @@ class dispatch_environment {
   /// See flow_admission.
   virtual bool admits_request(const std::string& /*entity*/) const { return true; }
   virtual void count_opened_request(const std::string& /*entity*/) {}
-  virtual crash_verdict verdict(work_id) const { return crash_verdict::run; }
-  /// Calls `handler`, and attributes a crash or a stall to `work`. 0 stands for a client's request.
-  virtual void supervise(work_id, const char* /*label*/, std::string_view /*key*/,
-                         kj::FunctionParam<void()> handler) {
-    handler();
+  /// Returns false if no code of the program can be parked after a crash.
+  virtual bool remembers_crashes() const { return false; }
+  /// Returns why `work` is parked after a crash, or nullopt. See check_parked().
+  virtual std::optional<std::string> reason_to_park(const running_work& /*work*/,
+                                                    queue_position /*position*/) const {
+    return std::nullopt;
   }
+  virtual bool has_crashed_twice(const running_work& /*work*/) const { return false; }
+  /// Calls `run`, and attributes a crash or a stall to `work`.
+  virtual void supervise(const running_work& /*work*/, kj::FunctionParam<void()> run) { run(); }
+  /// Calls `handler`, and may record its run time under `label`.
+  virtual void measure(const char* /*label*/, kj::FunctionParam<void()> handler) { handler(); }
   /// Returns true if each transaction runs an erased_text_check, as it does in tests.
   virtual bool checks_texts() const { return true; }
   /// Returns null if all handlers of this service run on the event loop.

@@ -18,9 +18,8 @@
 //   serves a request. A *continuation* runs the next function of a flow.
 // - A *procedure* is stored background work, which fires like a timer. The schema calls it a Job.
 //   An entity has a *resume procedure* for as long as messages to it are set aside.
-// - The *verdict* on work follows from its crashes: run it, wait before its one retry, or park it.
-// - Work is *parked* if it ends without its handler, because an operator has asked for that, or
-//   because it has crashed two nodes. A work_id identifies the work when crashes are counted.
+// - Work is *parked* if it does not run: for a while after a crash (parking.hpp), or for good,
+//   because an operator has asked for that, or because it has crashed two nodes.
 #include "runtime/entity/dispatcher.hpp"
 
 #include "runtime/core/calls/outcome.hpp"
@@ -30,6 +29,7 @@
 #include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/speculation.hpp"
 #include "runtime/entity/work/stored_work.hpp"
+#include "runtime/node/crashes/parking.hpp"
 
 #include <fmt/format.h>
 
@@ -46,8 +46,6 @@ using canceller = handler_runner::canceller;
 /// with '.'.
 constexpr std::string_view scheduled_procedure_prefix = ".j";
 constexpr std::string_view scheduled_reply_prefix = ".r";
-/// The work_id of work whose crashes the dispatcher does not count, such as an operator's replay.
-constexpr work_id no_work_id = 0;
 /// The type of an Invoke that runs no handler, and reads the entity's state.
 constexpr std::uint64_t state_read_type = 0;
 
@@ -93,10 +91,33 @@ bool may_succeed(message::Flow::Reader flow, StoredMessage::Reader answer) {
          (step.getStatus() == status::RUNNING || step.getStatus() == status::UNDOING);
 }
 
-/// Returns the work_id of a timer. The id includes the time of creation, so that a timer that is
-/// set again is not blamed for the crashes of the old one.
-work_id work_of_timer(const std::string& service, std::string_view name, std::int64_t created_ms) {
-  return key_hash(fmt::format("{}/{}/{}", service, created_ms, name));
+/// Returns the id of a message or timer, which follows from its record alone. A message therefore
+/// keeps its crashes when it is set aside, and a timer that is set again starts without any.
+work_id work_id_of(StoredMessage::Reader pending) {
+  work_id id = 0;
+  const auto add = [&id](std::uint64_t part) {
+    id = (id ^ part) * 0x9e3779b97f4a7c15u + (id >> 32);
+  };
+  const auto add_address = [&](message::EntityAddress::Reader address) {
+    add(key_hash(address.getName().cStr()));
+    add(key_hash(text_of(address.getKey())));
+  };
+  add_address(pending.getReceiver());
+  add(pending.getType());
+
+  // After a crash in the handler of its answer, an effect runs again, and sends a new answer. With
+  // a new id each time, that answer would never become a dead letter.
+  if (is_answer_of_effect(pending)) {
+    add(key_hash(pending.getAnsweredEffectId().cStr()));
+    add(pending.getTicket());
+  } else {
+    add_address(pending.getSender());
+    add(key_hash(pending.getSender().getService().cStr()));
+    add(key_hash(pending.getName().cStr()));
+    add(static_cast<std::uint64_t>(pending.getCreatedMillis()));
+    add(pending.getNumber());
+  }
+  return id | 1;  // Never 0, which means no item.
 }
 
 }  // namespace
@@ -292,26 +313,63 @@ dispatcher::target dispatcher::find_target(StoredMessage::Reader pending) const 
   return {entity, entity->find(pending.getType(), is_answer(pending))};
 }
 
+/// The functions of a flow that a handler makes due run in the same log entry, and so belong to
+/// that handler's work. Only the framework's own messages and the answers that a step awaits need
+/// another name.
+running_work dispatcher::work_of(const target& to, StoredMessage::Reader pending) const {
+  const auto receiver = pending.getReceiver();
+  const auto* label =
+      to.handler != nullptr ? to.handler->label : label_of_flow(receiver.getName().cStr());
+  return running_work::of_item(label, text_of(receiver.getKey()), work_id_of(pending));
+}
+
+const char* dispatcher::label_of_flow(std::string_view entity) const {
+  return intern_handler_label(
+      fmt::format("steps and cancellations of {} of {}", entity, environment_.service_name()));
+}
+
 /// Work waits in these cases, which are checked in this order:
 /// 1. Its sender wants an answer, but this node does not know the sender's service.
-/// 2. This version of the program cannot handle it; see reason_to_upgrade().
-/// 3. It has crashed a node, and its one retry is not due yet.
-std::optional<std::string> dispatcher::reason_to_wait(work_id work, StoredMessage::Reader pending) {
-  const auto sender = pending.getSender();
-  if (pending.getWantsAnswer() && !outbox_.can_answer(pending))
-    return fmt::format("{} wants an answer, but this node has no service {}; finish the upgrade",
-                       describe(sender), sender.getService().cStr());
-
-  // The other two cases do not apply to work that will run no code of the program: work that a rule
-  // parks, an abandonment, and the cancellation of a request that has already ended.
-  if (work != no_work_id && outcomes_.find_park_rule(pending)) return std::nullopt;
-  if (is_abandonment(pending)) return std::nullopt;
-  if (is_cancellation(pending) && !find_by_ticket(outbox_, pending)) return std::nullopt;
-
+/// 2. This version of the program cannot handle it.
+/// 3. Its handler, or the merge function of its entity, is parked after a crash.
+std::optional<std::string> dispatcher::reason_to_wait(StoredMessage::Reader pending,
+                                                      queue_position position) {
+  if (auto reason = reason_to_hold_answer(pending)) return reason;
+  if (outcomes_.find_park_rule(pending) || !runs_code(pending)) return std::nullopt;
   if (auto reason = reason_to_upgrade(pending)) return reason;
-  if (environment_.verdict(work) == crash_verdict::wait)
-    return "a message to " + describe(pending.getReceiver()) +
-           " has crashed a node, and will be retried once";
+
+  const auto work = work_of(find_target(pending), pending);
+  if (environment_.has_crashed_twice(work)) return std::nullopt;  // It becomes a dead letter.
+  if (auto reason = environment_.reason_to_park(work, position)) return reason;
+  return reason_of_parked_merge(pending.getReceiver());
+}
+
+std::optional<std::string> dispatcher::reason_to_hold_answer(StoredMessage::Reader pending) {
+  if (!pending.getWantsAnswer() || outbox_.can_answer(pending)) return std::nullopt;
+  const auto sender = pending.getSender();
+  return fmt::format("{} wants an answer, but this node has no service {}; finish the upgrade",
+                     describe(sender), sender.getService().cStr());
+}
+
+/// Returns false for an abandonment, and for the cancellation of a request that has already ended.
+bool dispatcher::runs_code(StoredMessage::Reader pending) {
+  if (is_abandonment(pending)) return false;
+  return !is_cancellation(pending) || find_by_ticket(outbox_, pending);
+}
+
+/// Returns why the state of `entity` cannot be read at the moment, or nullopt. Its work then waits
+/// alone, instead of failing the request that also carries the work of other entities.
+std::optional<std::string> dispatcher::reason_of_parked_merge(
+    message::EntityAddress::Reader entity) {
+  if (!environment_.is_multi_writer() || !environment_.remembers_crashes()) return std::nullopt;
+  try {
+    (void)records_.get(kind_prefix(entity.getName().cStr()).append(text_of(entity.getKey())));
+  } catch (const parked_error& parked) {
+    return std::string{"the handler "} + parked.work.handler + " is parked after a crash";
+  } catch (...) {
+    // The entity's handler will meet the same failure, and report it.
+    (void)rejection_from_exception();
+  }
   return std::nullopt;
 }
 
@@ -359,10 +417,16 @@ std::optional<std::string> dispatcher::reason_to_upgrade(StoredMessage::Reader p
 }
 
 /// A message has one of three fates. It is handled now, it is set aside, or its channel waits.
-dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending) {
-  auto reason = reason_to_wait(work, pending);
-  // Only a service with one leader has one log, which orders the messages that are set aside.
+dispatch_result dispatcher::receive(StoredMessage::Reader pending) {
+  // Setting a message aside lets its channel continue. Only a service with one leader has one log,
+  // which orders such messages. The channel also waits if too much is set aside already, so that
+  // the senders feel the backpressure.
   const bool has_one_log = !environment_.is_multi_writer();
+  const auto can_set_aside = [&] {
+    return has_one_log && environment_.aside_bytes() < environment_.limits().outbox_bytes;
+  };
+  auto reason = reason_to_wait(pending);
+  if (reason && !can_set_aside()) reason = reason_to_wait(pending, queue_position::holds_up_others);
 
   // A message must not overtake the earlier messages to its entity that are set aside. The
   // exception is an abandonment whose request is open: the operator uses it to end a flow that is
@@ -373,16 +437,11 @@ dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending)
     reason = reason_of_aside(pending.getReceiver());
 
   if (!reason) {
-    handle(work, pending);
+    handle(pending);
     return ran{};
   }
 
-  // Setting the message aside lets the channel continue. The channel waits instead if the message
-  // has crashed a node, or if too much is set aside already, so that the senders feel the
-  // backpressure.
-  const bool can_set_aside = has_one_log && environment_.verdict(work) == crash_verdict::run &&
-                             environment_.aside_bytes() < environment_.limits().outbox_bytes;
-  if (!can_set_aside) return waits{std::move(*reason)};
+  if (!can_set_aside()) return waits{std::move(*reason)};
   outcomes_.note_growth();
   set_aside(outbox_, pending);
   return ran{};
@@ -391,7 +450,7 @@ dispatch_result dispatcher::receive(work_id work, StoredMessage::Reader pending)
 std::string dispatcher::reason_of_aside(message::EntityAddress::Reader entity) {
   // The oldest message holds up the others. The list has at most one name.
   for (const auto& oldest : outbox_.names(section::aside, owner_at(entity), "", /*count_max=*/1)) {
-    auto reason = reason_to_wait(no_work_id, *stored_message{outbox_.get(section::aside, oldest)});
+    auto reason = reason_to_wait(*stored_message{outbox_.get(section::aside, oldest)});
     if (reason) return *reason;
   }
   return "earlier messages to " + describe(entity) + " are set aside";
@@ -415,8 +474,7 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
 
   const std::string bytes{*outbox_.get(section::aside, names.front())};
   const stored_message pending{bytes};
-  const auto work = key_hash(environment_.service_name() + '/' + names.front());
-  auto reason = reason_to_wait(work, *pending);
+  auto reason = reason_to_wait(*pending);
 
   // The message may still be unable to run. If an operator has failed the entity's flow, the
   // answers to its undos may be queued behind this message, and the flow would never end. A message
@@ -432,9 +490,9 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
               }));
   outbox_.erase(section::aside, names.front());
   if (!reason)
-    handle(work, *pending);
+    handle(*pending);
   else
-    outcomes_.fail(work, *pending, failure_kind::parked, *reason);
+    outcomes_.fail(work_id_of(*pending), *pending, failure_kind::parked, *reason);
   return ran{};
 }
 
@@ -442,16 +500,20 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
 /// - If it rejects an input of a step (not of an undo), the step fails, and the flow starts to
 ///   undo.
 /// - Otherwise, the sender gets the failure as its answer, or a dead letter is stored.
-void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
+void dispatcher::handle(StoredMessage::Reader pending) {
+  const auto to = find_target(pending);
+  const auto running = work_of(to, pending);
+  const auto work = running.subject.item;
+
   // Work that an operator has parked, or that has crashed two nodes, runs no handler.
   if (const auto rule = outcomes_.find_park_rule(pending))
     return outcomes_.park(work, pending, *rule);
-  if (environment_.verdict(work) == crash_verdict::park)
-    return outcomes_.park_after_crashes(work, pending);
+  if (environment_.has_crashed_twice(running)) return outcomes_.park_after_crashes(work, pending);
 
-  const auto to = find_target(pending);
   try {
-    run_message(to, pending, work);
+    environment_.supervise(running, [&] { run_message(to, pending); });
+  } catch (const parked_error&) {
+    throw;  // A merge function has just been parked. The work has not failed, and comes again.
   } catch (...) {
     const auto cause = runner_.explain_exception(to.label());
 
@@ -480,23 +542,24 @@ void dispatcher::handle(work_id work, StoredMessage::Reader pending) {
   }
 }
 
-bool dispatcher::speculate(speculation& ahead, work_id work, StoredMessage::Reader pending) {
+bool dispatcher::speculate(speculation& ahead, StoredMessage::Reader pending) {
   const auto to = find_target(pending);
 
   // Run ahead only what handle() will run. The handler of a message that must wait, or that will be
   // parked, might misread the message or crash the node.
-  if (to.handler == nullptr || reason_to_wait(work, pending)) return false;
+  if (to.handler == nullptr || reason_to_wait(pending)) return false;
   if (has_messages_aside(outbox_, pending.getReceiver())) return false;
   if (outcomes_.find_park_rule(pending)) return false;
+  const auto work = work_of(to, pending);
+  if (environment_.has_crashed_twice(work)) return false;
 
-  return ahead.add({*to.entity, text_of(pending.getReceiver().getKey()), work},
-                   {.pending = pending, .handler = to.handler});
+  return ahead.add({*to.entity, text_of(pending.getReceiver().getKey())},
+                   {.pending = pending, .handler = to.handler}, work);
 }
 
 bool dispatcher::speculate(speculation& ahead, std::string_view name) {
   const stored_message timer{outbox_.get(section::timer, name)};
-  const auto work = work_of_timer(environment_.service_name(), name, timer->getCreatedMillis());
-  return timer->getDueMillis() <= records_.now_ms() && speculate(ahead, work, *timer);
+  return timer->getDueMillis() <= records_.now_ms() && speculate(ahead, *timer);
 }
 
 dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims) {
@@ -530,25 +593,24 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
     // come in time, but was set aside until an upgrade. It must run before the timer, which stays
     // due, and fires in a later request.
     if (has_run(resume_entity(owner_at(timer->getReceiver())))) return ran{};
-    const auto work = work_of_timer(environment_.service_name(), name, timer->getCreatedMillis());
-    if (auto reason = reason_to_wait(work, *timer)) return waits{std::move(*reason)};
+    if (auto reason = reason_to_wait(*timer)) return waits{std::move(*reason)};
 
     // Erasing a timer and running its handler are one log entry.
     outbox_.erase(part, name);
-    handle(work, *timer);
+    handle(*timer);
   }
   return ran{};
 }
 
-void dispatcher::run_message(const target& to, StoredMessage::Reader pending, work_id work) {
+void dispatcher::run_message(const target& to, StoredMessage::Reader pending) {
   // The framework's own messages have no handler in the program.
   if (is_abandonment(pending)) return on_abandonment(pending);
   const auto key = text_of(pending.getReceiver().getKey());
   if (is_cancellation(pending))
-    return on_cancellation({any_entity(pending.getReceiver().getName().cStr()), key, work}, pending,
+    return on_cancellation({any_entity(pending.getReceiver().getName().cStr()), key}, pending,
                            canceller::sender);
   if (is_continuation(pending))
-    return runner_.continue_flow({*to.entity, key, work}, pending, is_replayed(pending));
+    return runner_.continue_flow({*to.entity, key}, pending, is_replayed(pending));
 
   // The version that sent the message had a handler for its answer, but this version has none. The
   // step continues without it.
@@ -592,7 +654,7 @@ void dispatcher::run_message(const target& to, StoredMessage::Reader pending, wo
                           .name = pending.getName().cStr(),
                           .error_code = pending.getErrorCode().cStr()}};
   const auto result =
-      runner_.handle({*to.entity, key, work}, {.pending = pending, .handler = to.handler}, run);
+      runner_.handle({*to.entity, key}, {.pending = pending, .handler = to.handler}, run);
   environment_.count(kind_of(pending), pending, "done");
 
   // A request that stays open is answered later, when the entity replies.
@@ -670,17 +732,18 @@ bool dispatcher::fail_entity(std::string_view entity, std::string_view key, std:
 
 void dispatcher::close_request(message::EntityAddress::Reader address, const std::string& id,
                                std::string_view reason) {
-  const entity_run entity{any_entity(address.getName().cStr()), text_of(address.getKey()),
-                          key_hash(owner_at(address) + id)};
+  const entity_run entity{any_entity(address.getName().cStr()), text_of(address.getKey())};
+  const auto work = running_work::of_item(label_of_flow(entity.type.name), entity.key,
+                                          key_hash(owner_at(address) + id));
 
   // The request must end in any case. The first round runs the entity's handler for cancellations,
-  // unless that has crashed a node. If the handler throws, the second round ends the request
-  // without running any code of the program.
+  // unless that is parked. If the handler throws, the second round ends the request without running
+  // any code of the program.
   for (const auto by : {canceller::human_operator, canceller::discard}) {
     try {
       const bool runs_handler = by != canceller::discard;
-      if (runs_handler && environment_.verdict(entity.work) != crash_verdict::run) continue;
-      runner_.cancel_request(entity, id, reason, by);
+      if (runs_handler && environment_.reason_to_park(work, queue_position::waits_alone)) continue;
+      environment_.supervise(work, [&] { runner_.cancel_request(entity, id, reason, by); });
       return;
     } catch (...) {
       // Nobody receives this rejection, so only the side effects of the conversion matter.
@@ -692,10 +755,14 @@ void dispatcher::close_request(message::EntityAddress::Reader address, const std
 // -- Dead letters
 
 void dispatcher::handle_again(StoredMessage::Reader letter) {
-  if (auto reason = reason_to_wait(no_work_id, letter)) throw rejected{*reason};
+  // No pause applies, because the operator has chosen this letter, and a crash counts against the
+  // operator's request.
+  auto reason = reason_to_hold_answer(letter);
+  if (!reason && runs_code(letter)) reason = reason_to_upgrade(letter);
+  if (reason) throw rejected{*reason};
   const auto to = find_target(letter);
   try {
-    run_message(to, letter, no_work_id);
+    run_message(to, letter);
   } catch (...) {
     throw inner_rejection{runner_.explain_exception(to.label())};
   }

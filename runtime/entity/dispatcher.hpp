@@ -4,8 +4,9 @@
 /// answer or store a dead letter. Every send gets at most one answer, because the answer is written
 /// in the same log entry that consumes the message or erases the effect.
 ///
-/// A message that this version of the program cannot handle is *set aside*, with all later messages
-/// to the same entity, so that the other entities behind it in the channel continue.
+/// A message that this version of the program cannot handle, or that is parked after a crash, is
+/// *set aside*, with all later messages to the same entity, so that the other entities behind it in
+/// the channel continue.
 
 #include "runtime/entity/work/pending_effects.hpp"
 
@@ -23,7 +24,7 @@ std::string scheduled_name(section part, std::string_view name);
 struct ran {};
 /// The work does not exist, is not due, or waits for a backlog to shrink. Nothing has changed.
 struct nothing_due {};
-/// The work is due, but needs an upgrade or has crashed a node. Nothing has changed.
+/// The work is due, but needs an upgrade or is parked after a crash. Nothing has changed.
 struct waits {
   std::string cause;  ///< A sentence for the operator.
 };
@@ -48,19 +49,20 @@ class dispatcher {
 
   /// Returns why the message or timer `pending` cannot be handled yet, or nullopt. Unknown
   /// types occur during a rolling upgrade, and must wait for a node that knows them.
-  std::optional<std::string> reason_to_wait(work_id work, message::StoredMessage::Reader pending);
+  std::optional<std::string> reason_to_wait(message::StoredMessage::Reader pending,
+                                            queue_position position = queue_position::waits_alone);
   /// Handles the next message of a channel, or sets it aside. If the result is `waits`, the whole
   /// channel must wait.
-  [[nodiscard]] dispatch_result receive(work_id work, message::StoredMessage::Reader pending);
+  [[nodiscard]] dispatch_result receive(message::StoredMessage::Reader pending);
   /// Handles a message or timer that need not wait. Sends the answer if the sender wants one.
   /// Stores a dead letter if the handler fails and there is no answer, or if the message has
   /// crashed two nodes.
-  void handle(work_id work, message::StoredMessage::Reader pending);
+  void handle(message::StoredMessage::Reader pending);
   /// Fires the timer, runs the procedure or expires the reply whose scheduled_name() is
   /// `scheduled`. With `only_reclaims`, skips everything but sweeps and expiries.
   dispatch_result fire(std::string_view scheduled, bool only_reclaims = false);
   /// Adds the handler that receive() or fire() would run to `ahead`. See speculation::add().
-  bool speculate(speculation& ahead, work_id work, message::StoredMessage::Reader pending);
+  bool speculate(speculation& ahead, message::StoredMessage::Reader pending);
   bool speculate(speculation& ahead, std::string_view name);
 
   /// Runs the handler of the dead letter of a message or timer. Throws `rejected` if it cannot run,
@@ -109,9 +111,15 @@ class dispatcher {
   bool find_late_reply(const handler_input& input, std::string_view id,
                        message::LateReply::Builder out) const;
   target find_target(message::StoredMessage::Reader pending) const;
+  /// Returns what a crash in the handler of `pending` counts against.
+  running_work work_of(const target& to, message::StoredMessage::Reader pending) const;
+  const char* label_of_flow(std::string_view entity) const;
   std::optional<std::string> reason_to_upgrade(message::StoredMessage::Reader pending);
+  std::optional<std::string> reason_to_hold_answer(message::StoredMessage::Reader pending);
+  std::optional<std::string> reason_of_parked_merge(message::EntityAddress::Reader entity);
+  bool runs_code(message::StoredMessage::Reader pending);
   /// Runs the handler of `pending`, and sends the answer. Propagates the handler's exception.
-  void run_message(const target& to, message::StoredMessage::Reader pending, work_id work);
+  void run_message(const target& to, message::StoredMessage::Reader pending);
   void on_cancellation(const entity_run& entity, message::StoredMessage::Reader pending,
                        handler_runner::canceller by);
   void on_abandonment(message::StoredMessage::Reader pending);

@@ -1,6 +1,6 @@
 #include "runtime/entity/entity_host.hpp"
 
-#include "runtime/node/context.hpp"
+#include "runtime/node/crashes/parking.hpp"
 
 #include <algorithm>
 
@@ -34,7 +34,8 @@ entity_host::entity_host(settings from)
       frame_bytes_(from.frame_bytes),
       request_bytes_(from.request_bytes),
       tracer_(std::move(from.tracer)),
-      node_(from.node) {
+      node_(from.node),
+      observe_commit_(std::move(from.observe_commit)) {
   // `by_class_` points into `services_`, whose elements keep their addresses because it is a deque.
   for (auto& each : from.services) {
     const auto& added = services_.emplace_back(std::move(each.definition), each.partitions,
@@ -100,36 +101,18 @@ std::size_t entity_host::message_bytes_max() const {
   return std::min<std::size_t>(1u << 20, frame_bytes_ / 32);
 }
 
-/// A service with several writers waits longer before it retries work that has crashed a node.
-/// Suppose that a handler hangs on node a, which aborts and restarts. No election keeps node b from
-/// running the same work meanwhile, so b may be hanging too. Node a cannot tell that from a dead
-/// node, and so waits until b would have aborted and reported the second crash.
-crash_verdict entity_host::verdict(const hosted_service& owner, work_id work) const {
-  const auto extra_wait = owner.is_multi_writer ? node_->timing.handler_timeout() : duration{};
-  return node_->crashes->verdict(work, *node_->ports.clock, extra_wait);
-}
-
-work_id entity_host::task_work(const hosted_service& owner, std::size_t index,
-                               std::uint32_t partition) {
-  return key_hash(composite_key(owner.name(), partition, "task", index));
-}
-
-std::vector<task_instance> entity_host::tasks() const {
-  std::vector<task_instance> all;
-  for (const auto& owner : services_)
-    for (std::size_t index = 0; index < owner.definition.periodic_tasks().size(); ++index)
-      for (std::uint32_t partition = 0; partition < owner.partitions; ++partition)
-        all.push_back({task_work(owner, index, partition),
-                       "periodic task " + std::to_string(index + 1) + " of " +
-                           group_name(owner.name(), {partition, owner.partitions})});
-  return all;
+commit_hook entity_host::commit_observer(std::string_view service) const {
+  const auto* owner = find_service(service);
+  return owner != nullptr && owner->has_entities() ? observe_commit_ : commit_hook{};
 }
 
 std::vector<std::string> entity_host::parked_tasks() const {
-  std::vector<std::string> names;
-  for (auto& each : tasks())
-    if (node_->crashes->is_parked(each.work)) names.push_back(std::move(each.name));
-  return names;
+  std::vector<std::string> labels;
+  for (const auto& owner : services_)
+    for (const auto& task : owner.definition.periodic_tasks())
+      if (check_paused(*node_, running_work::without_key(task.label)))
+        labels.emplace_back(task.label);
+  return labels;
 }
 
 }  // namespace understudy::entities

@@ -3,12 +3,12 @@
 /// state that the node's handlers, relays and watch hub share. `node_context::entity_host` holds
 /// this object. The directory is immutable, and the shared state is thread-safe.
 
+#include <understudy/commit_hook.hpp>
 #include <understudy/service.hpp>
 
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/entity/dispatch_environment.hpp"
 #include "runtime/entity/work/work_index.hpp"
-#include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 
 #include <algorithm>
@@ -45,6 +45,11 @@ struct hosted_service {
   const bool is_parallel =
       !is_multi_writer &&
       std::ranges::any_of(definition.receivers(), &detail::receiver_info::is_parallel);
+  /// The name under which the function of service::partition_by() runs. Null if it never runs.
+  const char* const partition_by_label =
+      partitions > 1 && detail::service_access::partition_key(definition) != nullptr
+          ? intern_handler_label("partition_by of " + definition.name())
+          : nullptr;
   mutable work_index index;
   /// True while a wake-up is on its way to the service's relay.
   mutable std::atomic<bool> is_relay_waking{false};
@@ -65,12 +70,6 @@ std::string stored_entity_key(std::string_view entity, std::string_view key);
 struct located_receiver {
   const detail::receiver_info* info = nullptr;
   const hosted_service* service = nullptr;  ///< Null for a plain actor.
-};
-
-/// One periodic task in one partition.
-struct task_instance {
-  work_id work;
-  std::string name;  ///< For example "periodic task 1 of kv/3".
 };
 
 /// What a node's handlers report to the operator. Only the event loop accesses this state.
@@ -100,6 +99,7 @@ class entity_host {
     std::size_t request_bytes = 40u << 20;  ///< See request_limits::bytes_max.
     std::shared_ptr<understudy::tracer> tracer = {};
     const node_context* node = nullptr;  ///< The node that owns this object.
+    commit_hook observe_commit = {};     ///< See commit_observer().
   };
 
   explicit entity_host(settings from);
@@ -145,19 +145,15 @@ class entity_host {
   /// relays stop one after another, and share this deadline. Is time_point{} unless a relay stops.
   std::atomic<time_point>& effects_deadline() const { return effects_deadline_; }
 
-  /// Decides whether a handler of `owner` may run `work` on the event loop now.
-  crash_verdict verdict(const hosted_service& owner, work_id work) const;
+  /// Returns the framework's own hook for the commits of `service`, or null if it needs none.
+  commit_hook commit_observer(std::string_view service) const;
   /// Returns the tracer, or null if tracing is off.
   understudy::tracer* tracer() const { return tracer_.get(); }
   bool has_app() const { return node_ != nullptr; }  ///< False for make_empty_entity_host().
   /// Returns the node. Only the node's actors may call this function, because the thread of an
   /// effect can outlive the node.
   const node_context& node() const { return *node_; }
-  /// Returns the work id of periodic task number `index` (from 0) in a partition of `owner`.
-  static work_id task_work(const hosted_service& owner, std::size_t index, std::uint32_t partition);
-  /// Returns every periodic task of every partition.
-  std::vector<task_instance> tasks() const;
-  /// Returns the names of the periodic tasks that are parked, because they crashed two nodes.
+  /// Returns the labels of the periodic tasks that are parked after a crash.
   std::vector<std::string> parked_tasks() const;
 
  private:
@@ -170,6 +166,7 @@ class entity_host {
   std::size_t request_bytes_;
   std::shared_ptr<understudy::tracer> tracer_;
   const node_context* node_;
+  commit_hook observe_commit_;
   mutable handler_reports reports_;
   mutable speculation* speculation_ = nullptr;
   mutable std::map<std::string_view, duration> handler_times_;

@@ -78,9 +78,8 @@ transaction_result handler_runner::transact(const entity_run& entity, const hand
   auto result = ahead != nullptr ? ahead->commit(entity, input, records_, run.reply) : std::nullopt;
   if (!result) {
     entity_transaction transaction{environment_, records_, entity.type, input, run};
-    environment_.supervise(entity.work,
-                           input.handler != nullptr ? input.handler->label : flow_function_label,
-                           entity.key, [&] { transaction.run([&] { body(transaction, run); }); });
+    environment_.measure(input.handler != nullptr ? input.handler->label : flow_function_label,
+                         [&] { transaction.run([&] { body(transaction, run); }); });
     result = transaction.commit(input.trace);
   }
 

@@ -11,11 +11,10 @@
 
 namespace understudy::entities {
 
-/// The entity whose code runs, and the work to which a crash is attributed.
+/// The entity whose code runs.
 struct entity_run {
   const detail::receiver_info& type;
   std::string_view key;
-  work_id work = 0;
 };
 
 class handler_runner {

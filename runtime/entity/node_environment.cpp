@@ -10,7 +10,7 @@
 
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
@@ -139,16 +139,24 @@ void node_environment::count_opened_request(const std::string& entity) {
   owner_.index.count_opened(partition_, entity);
 }
 
-void node_environment::supervise(work_id work, const char* label, std::string_view key,
-                                 kj::FunctionParam<void()> handler) {
-  // For a client's request, execute() has already said what a crash counts against.
-  if (work == 0) {
-    run_timed(label, handler);
-    return;
-  }
-  const auto background = running_work::of_background(label, work, key);
-  const handler_scope scope{host_.node().ports, background};
-  run_timed(label, handler);
+bool node_environment::remembers_crashes() const {
+  return host_.node().crashes->remembers_crashes();
+}
+
+std::optional<std::string> node_environment::reason_to_park(const running_work& work,
+                                                            queue_position position) const {
+  auto parked = check_parked(host_.node(), work, position);
+  if (!parked) return std::nullopt;
+  return std::move(parked->cause);
+}
+
+bool node_environment::has_crashed_twice(const running_work& work) const {
+  return understudy::has_crashed_twice(host_.node(), work);
+}
+
+void node_environment::supervise(const running_work& work, kj::FunctionParam<void()> run) {
+  const handler_scope scope{host_.node().ports, work};
+  run();
 }
 
 bool node_environment::checks_texts() const {
@@ -157,7 +165,7 @@ bool node_environment::checks_texts() const {
 
 /// Runs `handler`. In a service with parallel entities, also records its run time, by which
 /// speculation decides whether the handler is slow enough to be worth a thread.
-void node_environment::run_timed(const char* label, kj::FunctionParam<void()>& handler) {
+void node_environment::measure(const char* label, kj::FunctionParam<void()> handler) {
   if (speculation() == nullptr) {
     handler();
     return;

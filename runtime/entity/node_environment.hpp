@@ -29,9 +29,12 @@ class node_environment final : public dispatch_environment {
   }
   bool admits_request(const std::string& entity) const override;
   void count_opened_request(const std::string& entity) override;
-  crash_verdict verdict(work_id work) const override { return host_.verdict(owner_, work); }
-  void supervise(work_id work, const char* label, std::string_view key,
-                 kj::FunctionParam<void()> handler) override;
+  bool remembers_crashes() const override;
+  std::optional<std::string> reason_to_park(const running_work& work,
+                                            queue_position position) const override;
+  bool has_crashed_twice(const running_work& work) const override;
+  void supervise(const running_work& work, kj::FunctionParam<void()> run) override;
+  void measure(const char* label, kj::FunctionParam<void()> handler) override;
   bool checks_texts() const override;
   entities::speculation* speculation() const override;
   rejection explain_exception(const detail::handler_info& handler,
@@ -42,8 +45,6 @@ class node_environment final : public dispatch_environment {
   void report_after_commit(log_token& token, work_report report) override;
 
  private:
-  void run_timed(const char* label, kj::FunctionParam<void()>& handler);
-
   const entity_host& host_;
   const hosted_service& owner_;
   std::uint32_t partition_;

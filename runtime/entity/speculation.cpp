@@ -15,7 +15,7 @@
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/ports/disk_wait.hpp"
 
 #include <pthread.h>
@@ -135,7 +135,7 @@ class speculation::early_run {
  public:
   early_run(speculation& wave, const entity_run& of, const handler_input& input,
             const running_work& blamed)
-      : key(of.key), entity{of.type, key, of.work}, work(blamed), wave_(wave), input_(input) {
+      : key(of.key), entity{of.type, key}, work(blamed), wave_(wave), input_(input) {
     // The input may belong to a request that is gone by the time of this handler's turn.
     input_copy_.setRoot(content_of(input));
     if (input.call)
@@ -246,7 +246,7 @@ bool speculation::is_worth_a_thread(const entity_run& entity, const handler_inpu
   // Work that has crashed a node runs alone. Suppose that it hangs while it holds a lock of the
   // program. Another handler of the wave would wait for that lock, be blamed for the stall too, and
   // be parked the second time.
-  if (host_.node().crashes->has_crashed(entity.work)) return false;
+  if (has_key_crashed(host_.node(), input.handler->label, entity.key)) return false;
 
   // An early_run passes only a body to its handler, which is not enough for an answer.
   const bool needs_only_body = input.call || (input.pending.hasBody() && !is_answer(input.pending));
@@ -254,14 +254,6 @@ bool speculation::is_worth_a_thread(const entity_run& entity, const handler_inpu
 
   // The input is copied, and so must fit into the handler's share of the budget.
   return content_of(input).totalSize().wordCount * sizeof(capnp::word) <= budget_share_bytes_min;
-}
-
-bool speculation::add(const entity_run& entity, const handler_input& input) {
-  if (input.handler == nullptr) return false;
-  // Without a work id, this is the client's request that the event loop is executing now.
-  if (entity.work == 0) return add(entity, input, current_work());
-  return add(entity, input,
-             running_work::of_background(input.handler->label, entity.work, entity.key));
 }
 
 bool speculation::add(const entity_run& entity, const handler_input& input,
@@ -314,7 +306,7 @@ void speculation::start_wave(const entity_run& first, const handler_input& input
     base_ = &records.records();
     environment_.emplace(host_, *host_.find_service(records.environment().service_name()),
                          base_->partition().index);
-    if (add(first, input)) look_ahead_();
+    if (add(first, input, current_work())) look_ahead_();
   } catch (...) {
     // The wave ends before a malformed request, which fails at its own turn.
   }

@@ -25,8 +25,9 @@ class speculation {
   speculation(const entity_host& host, time_point slice_end, std::function<void()> look_ahead);
   ~speculation();
 
-  /// Adds a handler to the wave. Returns false if the wave must end before that handler.
-  bool add(const entity_run& entity, const handler_input& input);
+  /// Adds a handler to the wave. Returns false if the wave must end before that handler. A crash of
+  /// the handler counts against `work`.
+  bool add(const entity_run& entity, const handler_input& input, const running_work& work);
   bool add(message::Request::Reader request);
 
   /// Commits the staged changes of the handler whose turn has come, and sets `reply`, or throws the
@@ -47,7 +48,6 @@ class speculation {
   class early_run;
   using run_list = std::vector<std::unique_ptr<early_run>>;
 
-  bool add(const entity_run& entity, const handler_input& input, const running_work& work);
   run_list::iterator find(const entity_run& entity);
   bool is_worth_a_thread(const entity_run& entity, const handler_input& input) const;
   void start_wave(const entity_run& first, const handler_input& input, outbox& records);

@@ -157,14 +157,18 @@ struct parallel_run {
   std::condition_variable item_ended;
   std::size_t next_item = 0;
   std::vector<duration> lengths;
-  /// The running work items, with the flags that tell whether their threads wait for the disk.
-  std::map<std::size_t, const std::atomic<bool>*> running;
+  /// The thread of a running work item.
+  struct item_thread {
+    pthread_t id;
+    const std::atomic<bool>* waits_for_disk;
+  };
+  std::map<std::size_t, item_thread> running;
 
   bool has_next_item() const { return next_item < lengths.size(); }
   /// Takes the next item, and runs it with `lock` released.
   void run_next_item(std::unique_lock<std::mutex>& lock) {
     const auto item = next_item++;
-    running[item] = &disk_wait_scope::flag_of_this_thread();
+    running[item] = {::pthread_self(), &disk_wait_scope::flag_of_this_thread()};
     lock.unlock();
     const auto started_at = std::chrono::steady_clock::now();
     items->run(item);
@@ -174,12 +178,14 @@ struct parallel_run {
     item_ended.notify_one();
   }
   /// The stall detector observes only the event loop, which therefore mirrors the work item's disk
-  /// waits.
+  /// waits, and names its thread.
   void wait_for(std::size_t item, std::unique_lock<std::mutex>& lock) {
     while (running.contains(item)) {
-      const disk_wait_scope mirrored{*running[item]};
+      const disk_wait_scope mirrored{*running[item].waits_for_disk};
+      stall_detector::awaited_thread = running[item].id;
       item_ended.wait_for(lock, stall_detector::check_interval);
     }
+    stall_detector::awaited_thread = pthread_t{};
   }
 };
 

@@ -184,7 +184,8 @@ status live_node::connect(node_context& context, const cluster_config& cluster,
   const auto recorder = std::make_shared<live_crash_recorder>(
       context.id, context.incarnation, disk_->real_path(crash_file_name), options.records_crashes);
   context.ports.crash_recorder = recorder;
-  heartbeat_ = std::make_shared<live_busy_heartbeat>(recorder, options.on_stall);
+  heartbeat_ =
+      std::make_shared<live_busy_heartbeat>(recorder, options.on_stall, options.process_memory);
   context.ports.busy_heartbeat = heartbeat_;
   if (!options.local) {
     context.ports.network = std::make_shared<link_network>(context, cluster.link);

@@ -7,6 +7,7 @@
 #include <understudy/error.hpp>
 
 #include "runtime/live/live_system.hpp"
+#include "runtime/live/memory/runaway_rules.hpp"
 #include "runtime/live/net/links/local_network.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
 #include "runtime/node/context.hpp"
@@ -37,6 +38,7 @@ struct live_node_options {
   log_style style;
   /// The node's memory limit. If null, the node has no limit.
   std::shared_ptr<memory_limit> memory;
+  memory_gauge process_memory;                       ///< See stall_detector.hpp.
   std::function<void(const std::string&)> on_stall;  ///< See stall_detector.hpp.
   bool records_crashes = true;  ///< If false, the node installs no signal handlers.
   unsigned threads = 1;         ///< For parallel handlers, including the event loop.

@@ -2,7 +2,7 @@
 // execute(), at the end of the file, takes these steps:
 //
 // 1. Find the handler, and refuse a request with fields that this program does not know.
-// 2. Note which request is running, in case it crashes the node (request_blame).
+// 2. Refuse it if it is parked, and note that it is running, in case it crashes the node.
 // 3. Run the handler on a guarded_view, which enforces the budget and the partition's bounds.
 // 4. Serialize the reply, or translate the handler's exception (rejection_from_handler()).
 //
@@ -14,8 +14,7 @@
 #include "runtime/core/records/erased_text_check.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/node/crashes/crash_ledger.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/state/state.hpp"
@@ -174,42 +173,18 @@ const service::request_type* find_request_type(const service& target, std::uint6
   return id == capnp::typeId<message::ImportRecords>() ? &import_request_type() : target.find(id);
 }
 
-/// While this object exists, the node knows which request is running, and can blame a crash on it.
-/// Work that has been blamed for crashes is *parked*: the node refuses to run it again.
-class request_blame {
- public:
-  /// Throws inner_rejection if the request is parked.
-  request_blame(const node_context& node, const service::request_type& type,
-                message::Request::Reader request)
-      : work_(classify(type, request)), scope_(node.ports, require_unparked(node, work_)) {
-    if (type.class_of || !type.keys_of) return;
-    // The request can be named more precisely by its first key. But the application's function that
-    // finds the key can crash too, so it runs under the first, less precise name.
-    const auto declared = type.keys_of(request.getBody());
-    if (declared.keys.empty() || declared.keys.front().empty()) return;
-    keyed_work_ = running_work::of_request(type.label, declared.keys.front(), work_.subject.sender);
-    keyed_scope_.emplace(node.ports, require_unparked(node, *keyed_work_));
+/// Returns the handler and the key against which a crash in `request` counts.
+running_work classify_request(const service::request_type& type, message::Request::Reader request) {
+  const auto body = request.getBody();
+  const sender_id sender{request.getSender()};
+  if (type.class_of) {
+    const auto [handler, key] = type.class_of(body);
+    return running_work::of_request(handler != nullptr ? handler : type.label, key, sender, body);
   }
-
- private:
-  static running_work classify(const service::request_type& type,
-                               message::Request::Reader request) {
-    const auto body = request.getBody();
-    const auto [handler, key] = type.class_of ? type.class_of(body) : request_class{};
-    return running_work::of_request(handler != nullptr ? handler : type.label, key,
-                                    sender_id{request.getSender()}, body);
-  }
-  static const running_work& require_unparked(const node_context& node, const running_work& work) {
-    if (auto parked = check_parked(node, work))
-      throw inner_rejection{{parked->reason, std::move(parked->text)}};
-    return work;
-  }
-
-  const running_work work_;
-  const handler_scope scope_;
-  std::optional<running_work> keyed_work_;
-  std::optional<handler_scope> keyed_scope_;
-};
+  const auto declared = type.keys_of ? type.keys_of(body) : key_set{};
+  const auto key = declared.keys.empty() ? std::string_view{} : declared.keys.front();
+  return running_work::of_request(type.label, key, sender, body);
+}
 
 /// Runs a handler. A simulated node also checks the texts that the handler has stored and returned.
 void run_request_handler(const node_context& node, const service::request_type& type,
@@ -316,7 +291,9 @@ execution_result execute(const service& target, message::Request::Reader request
 
   try {
     require_known_fields(type->request, request.getBody());
-    const request_blame blamed{node, *type, request};
+    const key_function_scope finding_key{node, *type, request.getBody(),
+                                         sender_id{request.getSender()}};
+    const unparked_scope running{node, classify_request(*type, request)};
 
     // The handler runs under a budget, on a view that watches its writes.
     small_message_builder reply;
@@ -347,6 +324,7 @@ periodic_task_result execute(const service& target, const service::periodic_task
     // A partition that is being restored, or is frozen, must not change.
     if (marker_reason(records.get(restore_marker_key)) != nullptr) return {};
 
+    const unparked_scope running{node, running_work::without_key(periodic.label)};
     request_budget budget{request_limits{bytes_max}};
     guarded_view guard{target, records, budget};
     bool has_more = false;
@@ -357,6 +335,8 @@ periodic_task_result execute(const service& target, const service::periodic_task
 
     if (!guard.foreign_key()) return {has_more};
     return {false, foreign_write_rejection(target, guard, periodic.label, {})};
+  } catch (const parked_error&) {
+    return {};  // The task waits for its next interval.
   } catch (...) {
     return {false, rejection_from_handler(node, periodic.label)};
   }

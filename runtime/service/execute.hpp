@@ -59,7 +59,7 @@ struct execution_result {
 
 /// Runs the handler of `request`. Rejects the request if its type or a field is unknown, the
 /// handler throws or writes outside the partition of `records`, or the handler exceeds `limits`.
-/// Also rejects a request that is parked (crash_ledger.hpp).
+/// Also rejects a request that is parked (parking.hpp).
 /// The heartbeats of `node` continue while the handler blocks the event loop.
 execution_result execute(const service& target, message::Request::Reader request,
                          record_view& records, const node_context& node,
@@ -71,7 +71,7 @@ struct periodic_task_result {
 };
 /// Runs a periodic task of `target` once. An exception from the task, a write outside the
 /// partition of `records`, or changes of more than `bytes_max` bytes are returned as a rejection.
-/// Skips the task during a restore.
+/// Skips the task during a restore, and while it is parked.
 periodic_task_result execute(const service& target, const service::periodic_task& periodic,
                              record_view& records, const node_context& node, std::size_t bytes_max);
 

@@ -12,6 +12,12 @@ const char* service::intern_label(const std::string& subject) const {
   return intern_handler_label(subject + " of " + name_);
 }
 
+/// Each task needs a label of its own, because a crash parks all code with that label.
+const char* service::next_task_label() const {
+  if (periodic_tasks_.empty()) return intern_label("periodic task");
+  return intern_label("periodic task " + std::to_string(periodic_tasks_.size() + 1));
+}
+
 service& service::add_receiver(detail::receiver_info receiver) {
   for (auto& handler : receiver.handlers)
     handler.label = intern_label(handler.name() + " to " + receiver.name);

@@ -244,9 +244,16 @@ void node::freeze(crash_cause cause) {
   // whatever the actors do in the rest of the iteration has no effect.
   incarnation_->died_at = clock_.now();
   incarnation_->alive = false;
+  // The disk work ends now too. It might otherwise pick up a log entry that no real process has
+  // made.
+  incarnation_->executor->crash();
+  incarnation_->disk->fail_after(0);
+
+  // Of all code of the application, only an ordinary CAF actor runs outside a scope.
+  const auto work = current_work().handler != nullptr ? current_work() : work_of_caf_actors;
 
   // The process exits in an event of its own, unless the test has ended it by then.
-  world_.schedule_call({}, [this, start = start_count_, work = current_work(), cause] {
+  world_.schedule_call({}, [this, start = start_count_, work, cause] {
     if (incarnation_ && start_count_ == start) abort_frozen(work, cause);
   });
   incarnation_->busy_until += duration{1};  // No event may come before the exit.
@@ -254,15 +261,16 @@ void node::freeze(crash_cause cause) {
 
 /// Ends the process that freeze() has frozen in `work`, and schedules its restart.
 void node::abort_frozen(const running_work& work, crash_cause cause) {
-  const std::string handler = work.handler != nullptr ? work.handler : "without a label";
-  const auto description = name_ + " aborts, because the handler " + handler +
+  const auto description = name_ + " aborts, because the handler " + work.handler +
                            (cause == crash_cause::HANG ? " has not returned" : " has crashed");
+  ++crash_count_;
   exit_message_ = description;
   world_.log_event(description, severity::event);
   if (const auto& report = world_.options().on_failure) report("node " + description);
 
   // Record which work has caused the crash, while the disk port is still open.
-  if (work.subject.kind != work_subject::category::none) record_crash(work, cause);
+  incarnation_->disk->fail_after(UINT64_MAX);
+  record_crash(work, cause);
   terminate(exit_kind::process_crash);
   schedule_restart();
 }
@@ -274,9 +282,9 @@ void node::record_crash(const running_work& work, crash_cause cause) {
   crash_entry entry{.node = id_,
                     .incarnation = context()->incarnation,
                     .wall_ms = clock_.wall_ms(),
-                    .subject = work.subject,
-                    .cause = cause};
-  std::string_view{work.handler}.copy(entry.handler.data(), entry.handler.size());
+                    .cause = cause,
+                    .release = context()->crashes->release()};
+  entry.set_work(work.handler, work.subject);
   auto& storage = *context()->ports.disk;
   const auto earlier = read_whole_file(storage, crash_file_name, crash_file_bytes_max);
   // On a full disk, the evidence is lost.

@@ -114,6 +114,8 @@ class node {
   std::optional<duration> last_busy_heartbeat() const;
   /// Returns the number of times that the node has been started.
   std::uint64_t start_count() const { return start_count_; }
+  /// Returns the number of the node's processes that a handler has ended, by a crash or a hang.
+  std::uint64_t crash_count() const { return crash_count_; }
   /// Returns the reason why the node's last process exited or failed to start, or an empty string.
   const std::string& exit_message() const { return exit_message_; }
 
@@ -197,6 +199,7 @@ class node {
       std::make_shared<std::optional<std::uint64_t>>();
   std::shared_ptr<incarnation> incarnation_;
   std::uint64_t start_count_ = 0;
+  std::uint64_t crash_count_ = 0;
   bool paused_ = false;
   bool powered_off_ = false;
   std::optional<duration> stall_started_at_;  ///< Set while the node is stalled.

@@ -14,7 +14,8 @@ struct outside_call {
   std::string actor;
   std::string host;  ///< The node of an actor that runs on each node.
   std::string user;
-  std::uint64_t id;  ///< Unique among the connections to `entry`, and not 0.
+  std::uint64_t id;         ///< Unique among the connections to `entry`, and not 0.
+  bool is_counted = false;  ///< If true, the gateway counts and traces the call.
 
   template <class Request, class Reply, class Fill>
   call_result<Reply> send(Fill fill, const submit_options& options = {}) const {
@@ -30,6 +31,7 @@ struct outside_call {
                                      .caller = id,
                                      .sender = sender_id_of(user, {})},
                             .node = host};
+    if (is_counted) request.counted_as = request.type;
     fill(request.body->initRoot<Request>());
     post_to_gateway(execute_batch{{std::move(request)}, actor});
     return call_result<Reply>{state};

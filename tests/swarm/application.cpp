@@ -2,6 +2,7 @@
 
 #include "apps/kv/commands/commands.hpp"
 #include "runtime/simulation/simulate_work.hpp"
+#include "tests/support/bug_drill.hpp"
 #include "tests/support/fragile.hpp"
 #include "tests/support/record_counter.hpp"
 
@@ -87,8 +88,10 @@ service make_shop(const cluster_config& config, outside_world& outside) {
   if (config.find_service("shop")->replication != replication_pattern::leader_follower) return shop;
   shop.add<broker>("broker");
   shop.add<board>("board").add<saga>("saga").add<parcel>("parcel").add<journey>("journey");
-  if (auto& plan = detail::service_access::receivers(shop).back().steps;
-      config.find_service("counter"))
+  // Unlike a rollback, a new release must know each step that may be stored.
+  const bool is_release_after_second = outside.has_faulty_code && outside.has_run_second_version;
+  auto& plan = detail::service_access::receivers(shop).back().steps;
+  if (config.find_service("counter") || is_release_after_second)
     plan.insert(plan.begin() + 1, {"screen", "screen", [](detail::invocation&) {}});
   return shop;
 }
@@ -354,6 +357,12 @@ app make_application(const cluster_config& config, outside_world& outside) {
     made.actors.push_back(on_one_node<fragile::juggler>("juggler"));
   if (config.tracing.sample)
     made.on_span = [&outside](const span& finished) { outside.spans.push_back(finished); };
+  if (outside.has_faulty_code) {
+    const auto pattern = config.find_service("shop")->replication;
+    fragile::add_faulty_code(made, *std::ranges::find(made.services, "shop", &service::name),
+                             pattern == replication_pattern::leader_follower);
+    made.version += "-" + fragile::bug_drill::version();
+  }
   return made;
 }
 

@@ -22,6 +22,7 @@ namespace understudy::swarm {
 /// What the handlers have done outside the replicated state. The first maps have the job's id as
 /// key.
 struct outside_world {
+  bool has_faulty_code = false;  ///< True once the program has that of faulty_code.hpp.
   std::function<duration()> now;
   std::map<std::uint64_t, int> executions;  ///< By `echo` and `desk`.
   std::map<std::uint64_t, std::set<std::string>> effect_ids;

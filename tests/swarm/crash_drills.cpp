@@ -2,6 +2,7 @@
 
 #include "runtime/node/crashes/pause_rules.hpp"
 #include "runtime/simulation/incarnation.hpp"
+#include "tests/support/bug_drill.hpp"
 #include "tests/support/provocation.hpp"
 #include "tests/swarm/probes.hpp"
 
@@ -17,7 +18,7 @@ class poison_drill {
 
   std::string run() {
     const auto& timeouts = cluster_.config().timing;
-    const auto end = world().now() + request_pause_length - 2 * timeouts.request_timeout;
+    const auto end = world().now() + pause_length_min - 2 * timeouts.request_timeout;
     for (int i = 0; i < 24 && world().now() < end; ++i) {
       if (has_own_keys_) poison_.key = std::to_string(i);
       send(poison_);
@@ -26,7 +27,7 @@ class poison_drill {
       if (i == restart_turn_) restart_a_node();
       world().run_for(random_.between(0s, 2 * timeouts.election_timeout_min));
     }
-    (void)world().run_until([this] { return !is_any_node_frozen(); }, 5 * request_pause_length);
+    (void)world().run_until([this] { return !is_any_node_frozen(); }, 5 * pause_length_min);
     if (crash_count() > (has_own_keys_ ? 2u : 1u))
       return fmt::format("one client has ended {} nodes with {}", crash_count(),
                          has_own_keys_ ? "many keys" : "one key");
@@ -79,14 +80,14 @@ class poison_drill {
   std::string find_lasting_pause() {
     world().run_for(2 * cluster_.config().timing.request_timeout);
     if (random_.bernoulli(0.5))
-      cluster_.pass_time(request_pause_length);
+      cluster_.pass_time(2 * pause_length_min);
     else
       fragile::resume_parked(any_node());
     return cluster_.await(
         [this]() -> std::string {
           return cluster_.console().finds(finding_code::handler_parked) ? "the pause lasts" : "";
         },
-        request_pause_length / 6);
+        pause_length_min / 6);
   }
 
   deployment& cluster_;
@@ -97,7 +98,69 @@ class poison_drill {
   std::uint64_t other_starts_ = start_count();
 };
 
+/// Returns the kinds of code that the service "shop" of `cluster` can be made to run.
+std::vector<fragile::code_kind> offered_code_kinds(deployment& cluster) {
+  const auto& shop = *cluster.config().find_service("shop");
+  const bool has_one_leader = shop.replication == replication_pattern::leader_follower;
+  std::vector<fragile::code_kind> kinds{fragile::code_kinds.begin(), fragile::code_kinds.end()};
+  std::erase_if(kinds, [&](const fragile::code_kind& each) {
+    switch (each.requirement) {
+      case fragile::needs::one_leader: return !has_one_leader;
+      case fragile::needs::several_writers: return has_one_leader;
+      case fragile::needs::partitions: return shop.partitions == 1;
+      case fragile::needs::nothing: break;
+    }
+    return false;
+  });
+  return kinds;
+}
+
+/// Checks the first minute of the bug, and its first retry.
+std::string find_excess_crashes(deployment& cluster, fragile::bug_drill& drill,
+                                const fragile::bug_case& planted) {
+  drill.run_for(pause_length_min * 3 / 2);
+  // All nodes may run the code at the same moment. A further caller then ends one more.
+  const auto crashes_max = std::max<std::size_t>(cluster.members().size(), 3) + 1;
+  if (const auto count = drill.count_crashes_within(pause_length_min); count > crashes_max)
+    return fmt::format("{} processes have ended within a minute:{}", count,
+                       drill.describe_crashes());
+  if (planted.bad_items == 1 && !drill.parked_good_key().empty())
+    return "one key has closed the handler for " + drill.parked_good_key();
+  return {};
+}
+
 }  // namespace
+
+std::string find_uncontained_bug(deployment& cluster, sim::random_stream random, duration limit) {
+  if (!cluster.config().find_service("shop")) return {};
+  fragile::bug_case planted{one_of(random, offered_code_kinds(cluster))};
+  if (planted.kind.is_on_event_loop && random.bernoulli(0.3)) planted.bug = fragile::Bug::LOOP;
+  planted.items = one_of(random, std::vector{1u, 5u, 30u});
+  planted.bad_items = planted.kind.has_key && random.bernoulli(0.3) ? 1 : 0;
+  cluster.note("a release is deployed in which " + planted.describe());
+  cluster.stats.mark(check::bad_release);
+  cluster.outside.has_faulty_code = true;
+  fragile::bug_drill drill{{cluster.world(), cluster.members(), "shop"}, planted};
+  if (const auto problem = find_excess_crashes(cluster, drill, planted); !problem.empty())
+    return planted.describe() + ", and " + problem;
+
+  cluster.note("the fix is deployed");
+  const auto crash_count = drill.crashes().size();
+  drill.deploy_fix();
+  // An item has crashed twice before it becomes a dead letter. Whether writes conflict, and whether
+  // a span is sampled, is a matter of chance.
+  const auto lost_max = planted.kind.started_by == fragile::trigger::item ? crash_count / 2 : 0;
+  const bool is_certain =
+      planted.kind.started_by != fragile::trigger::conflict && planted.kind.name != "span_hook";
+  const auto is_done = [&] { return !is_certain || drill.waiting_keys().size() <= lost_max; };
+  drill.run_for(pause_length_min + limit, [&] {
+    return is_done() && !cluster.console().finds(finding_code::handler_parked);
+  });
+  if (!is_done())
+    return fmt::format("{}, and {} keys still wait after the fix", planted.describe(),
+                       drill.waiting_keys().size());
+  return {};
+}
 
 std::string find_unstarted_singleton(deployment& cluster, duration limit) {
   cluster.note("the program gets a further singleton");

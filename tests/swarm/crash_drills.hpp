@@ -13,5 +13,8 @@ std::string find_unstarted_singleton(deployment& cluster, duration limit);
 std::string find_spreading_poison(deployment& cluster, sim::random_stream random);
 /// Shuts the file system of a replica's node down, and checks that the node ends.
 std::string find_node_on_dead_disk(deployment& cluster, sim::random_stream random, duration limit);
+/// Deploys a release with a bug in any kind of code (faulty_code.hpp), and then its fix. Looks for
+/// too many crashes, a key that another key has got parked, and work that waits `limit` too long.
+std::string find_uncontained_bug(deployment& cluster, sim::random_stream random, duration limit);
 
 }  // namespace understudy::swarm

@@ -250,7 +250,10 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
       if (host.context().get() == own) hook(ended);
     };
   if (listed.find_service("shop"))
-    application.on_commit = [this](const commit_event& event) { messages_.observe(event); };
+    application.on_commit = [this, own = application.on_commit](const commit_event& event) {
+      messages_.observe(event);
+      if (own) own(event);
+    };
   return make_program(
       application, *started,
       [this](const node_ptr& at, auto&) { return addresses.make_manager(at); },

@@ -108,6 +108,7 @@ struct scenario {
   // The final drills of crash_drills.hpp.
   bool adds_singleton = false;
   bool repeats_poison = false;
+  bool deploys_bug = false;
   bool shuts_disk_down = false;
   /// True if copies of some directories finally start at other addresses (volume_drills.hpp).
   bool starts_copies = false;

@@ -29,6 +29,7 @@ enum class check {
   memory,
   restore,
   poison,
+  bad_release,
   rollback,
   end,  ///< Progress, truth and leftovers, which need only that the run gets that far.
 };
@@ -52,6 +53,7 @@ inline constexpr auto check_names =
                                      "memory",
                                      "restore",
                                      "poison requests",
+                                     "faulty handlers",
                                      "rollback of a bad file",
                                      "progress, truth and leftovers"});
 static_assert(check_names.size() == static_cast<std::size_t>(check::end) + 1);

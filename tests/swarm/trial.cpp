@@ -209,6 +209,8 @@ class trial {
     if (plan_.adds_singleton) conclude("new singleton", find_unstarted_singleton(cluster_, limit));
     if (plan_.repeats_poison)
       conclude("poison", find_spreading_poison(cluster_, draw.stream("poison")));
+    if (plan_.deploys_bug)
+      conclude("bad release", find_uncontained_bug(cluster_, draw.stream("bad_release"), limit));
     if (plan_.shuts_disk_down)
       conclude("dead disk", find_node_on_dead_disk(cluster_, draw.stream("dead_disk"), limit));
   }

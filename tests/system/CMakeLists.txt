@@ -7,7 +7,7 @@ understudy_test_program(tally SOURCES actors/tally_main.cpp LINK understudy::app
 understudy_test_program(flows SOURCES orders/flows_main.cpp LINK understudy::app test_schemas orders_schemas)
 understudy_test_program(crashing_kv SOURCES limits/crashing_kv_main.cpp LINK understudy::app understudy::kv_parts)
 understudy_test_program(flooded SOURCES limits/flooded_main.cpp LINK understudy::app understudy::kv_parts test_schemas)
-understudy_test_program(fragile SOURCES limits/fragile_main.cpp LINK understudy::app test_schemas)
+understudy_test_program(fragile SOURCES limits/fragile_main.cpp ../support/faulty_code.cpp LINK understudy::app test_schemas)
 understudy_test_program(slow_service SOURCES limits/slow_service_main.cpp LINK understudy::app test_schemas)
 understudy_test_program(versioned_bank SOURCES upgrade/versioned_bank_main.cpp
                         LINK understudy::app test_support)
@@ -45,6 +45,7 @@ if(NOT UNDERSTUDY_SANITIZE)  # A sanitizer multiplies the resident size.
 endif()
 if(NOT UNDERSTUDY_SANITIZE)  # The report of a sanitizer fails a test.
   understudy_test_run(poison_requests LABEL cluster COST 120 COMMAND ${limits}/poison_test.py $<TARGET_FILE:fragile>)
+  understudy_test_run(faulty_code LABEL cluster COST 90 COMMAND ${limits}/faulty_code_test.py $<TARGET_FILE:fragile>)
 endif()
 understudy_test_run(undo_changes LABEL net COST 30 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/operator/undo_test.py $<TARGET_FILE:kv>)
 understudy_test_run(auction_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/page_test.py $<TARGET_FILE:auction>)

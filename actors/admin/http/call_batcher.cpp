@@ -20,8 +20,7 @@
 #include "actors/client/late_reply.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/entity/builtin_requests.hpp"
-#include "runtime/node/crashes/crash_ledger.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
 #include <capnp/dynamic.h>
@@ -160,9 +159,9 @@ key_set declared_keys(const call_target& target, capnp::MessageBuilder* body) {
 /// refuse here the retries of committed requests, which only fetch their stored reply.
 running_work work_of_key_function(const call_target& target, const call_body& body,
                                   const http_access& access) {
-  if (!has_keys_in_body(target)) return {};
-  return {std::get<const service::request_type*>(target)->keys_label,
-          {key_hash(body.bytes), access.sender(), work_subject::category::request}};
+  const auto* type = std::get_if<const service::request_type*>(&target);
+  if (type == nullptr || (!(*type)->keys_of && !(*type)->audited_action)) return {};
+  return {(*type)->keys_label, {.key = key_hash(body.bytes), .sender = access.sender()}};
 }
 
 /// Calls http_access::authorize() for the keys of a call. See declared_keys().
@@ -247,7 +246,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     const auto work = work_of_key_function(target, body, access);
     if (work.handler)
       if (const auto parked = check_parked(*node_, work))
-        return reject(http_failure(500, "rejected", "parked", parked->text));
+        return reject(http_failure(500, "rejected", "parked", parked->text()));
     const work_scope blamed{*node_->ports.crash_recorder, work};
 
     auto parsed = parse_call(target, body, access);

@@ -49,8 +49,9 @@ class http_access {
   }
   /// Returns the name of the user, or an empty string for an anonymous client.
   const std::string& user_name() const { return client_.user; }
-  /// Returns the id of the user, or else of the client's address.
+  /// Returns the id of the end user, or else of the user, or else of the client's address.
   sender_id sender() const {
+    if (is_impersonating_) return sender_id_of(caller_.name, peer_);
     return is_program_ ? sender_id::program : sender_id_of(client_.user, peer_);
   }
   /// Returns the client's role and prefixes. Never returns null. A removed user has no role, and

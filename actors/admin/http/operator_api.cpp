@@ -19,6 +19,7 @@
 #include "runtime/core/backoff.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/entity/work/outbox.hpp"
+#include "runtime/node/crashes/parking.hpp"
 
 #include <capnp/dynamic.h>
 #include <fmt/format.h>
@@ -325,6 +326,8 @@ class operator_call {
     (operator_call{call}.*handle)();
   } catch (const unknown_name& e) {
     call.reply.send(http_error(404, e.what()));
+  } catch (const parked_error& e) {
+    call.reply.send(rejected_response(e.reason, e.what()));
   } catch (const rejected& e) {
     call.reply.send(http_error(400, e.what()));
   }
@@ -392,7 +395,7 @@ class operator_call {
       order.setAbandons(abandons);
     };
     const auto* owner = host_.find_service(call_.names[0]);
-    round(owner, fill, report_nothing)->ask_once(owner->partition_of_entity(entity.name, key));
+    round(owner, fill, report_nothing)->ask_once(find_partition(*owner, entity.name, key));
   }
 
   /// Sends a message to one entity, or broadcasts it to all entities with a prefix.
@@ -441,7 +444,7 @@ class operator_call {
     if (key.empty())
       started->ask_all(/*tolerates_failures=*/false);
     else
-      started->ask_one(owner->partition_of_entity(entity.name, key));
+      started->ask_one(find_partition(*owner, entity.name, key));
   }
 
   void cancel() const {
@@ -630,6 +633,16 @@ class operator_call {
   void set_rule() const {
     const auto fill = [write = rule()](auto step) { write(step.initPark()); };
     round(nullptr, fill, report_nothing)->ask_all(/*tolerates_failures=*/false);
+  }
+
+  /// Throws parked_error if the service's function partition_by() is parked.
+  std::uint32_t find_partition(const hosted_service& owner, std::string_view entity,
+                               std::string_view key) const {
+    if (owner.partition_by_label == nullptr) return owner.partition_of_entity(entity, key);
+    const auto work = running_work::of_request(owner.partition_by_label, key, sender_id::program);
+    if (const auto parked = check_parked(*call_.node, work)) throw parked_error{*parked, work};
+    const work_scope running{*call_.node->ports.crash_recorder, work};
+    return owner.partition_of_entity(entity, key);
   }
 
   const routed_request& call_;

@@ -453,7 +453,6 @@ void add_resource_findings(const node_health& node, finding_list& found) {
   for (auto outbox : status.getOutboxes())
     if (outbox.hasBlocked())
       found.push_back(findings::messages_blocked(nodes, outbox.getService(), outbox.getBlocked()));
-  for (auto task : status.getParkedTasks()) found.push_back(findings::task_parked(nodes, task));
 }
 
 /// Returns the finding of `notice`. A code of a newer release keeps the sender's texts.

@@ -125,8 +125,7 @@ void instance_pool::record_outcome(node_id at, const call_outcome& outcome, time
 bool instance_pool::may_repeat(const spread_call& call, node_id at) const {
   if (!call.is_idempotent) return false;
   const auto label_end = " to " + actor_;
-  const auto crashes = node_.crashes->all();
-  return std::ranges::none_of(*crashes, [&](const crash_record& each) {
+  return std::ranges::none_of(node_.crashes->crashes(), [&](const crash_record& each) {
     return each.node == at && each.at >= call.sent_at && each.handler.ends_with(label_end);
   });
 }

@@ -23,7 +23,7 @@
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/outbox.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 
 #include <algorithm>
 
@@ -35,7 +35,7 @@ using namespace std::chrono_literals;
 
 constexpr duration effect_backoff_min = 100ms;
 constexpr duration effect_backoff_max = 60s;
-/// The pause of an effect that waits for its one retry after a crash, or for its abandonment.
+/// The pause of an effect that waits for its abandonment, or for the news of a crash.
 constexpr duration effect_recheck_delay = 1s;
 /// How much of an error's text is shown in the node's status, and how much the sender receives.
 constexpr std::size_t reported_error_bytes_max = 200;
@@ -100,7 +100,7 @@ struct effect_runner::attempt {
   std::string content = "no thread could be started";
   std::string error_code = {};  ///< See rejected::code().
 
-  void run(const entity_host& host, crash_recorder& recorder, work_id work) try {
+  void run(const entity_host& host, crash_recorder& recorder, const running_work& work) try {
     const stored_message pending{record};
     const stored_record<capnp::AnyPointer> body{pending->getBody()};
     capnp::MallocMessageBuilder reply{/*firstSegmentWords=*/64};
@@ -110,8 +110,7 @@ struct effect_runner::attempt {
     call.http = http;
 
     // If the handler crashes the process, the crash ledger learns which effect was running.
-    const auto background = running_work::of_background(handler->label, work);
-    const work_scope scope{recorder, background};
+    const work_scope scope{recorder, work};
     handler->run(call);
     may_have_acted = true;
 
@@ -372,14 +371,16 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
                                  uncommitted == failures_.end() ? 0 : uncommitted->second);
 
   // An effect that has crashed nodes must not crash this one too.
-  const auto work = effect_work(owner_, id.first, id.second);
-  switch (relay_.node().crashes->verdict(work, *relay_.node().ports.clock)) {
-    case crash_verdict::wait: return defer(id, now_ms, effect_recheck_delay);
-    case crash_verdict::park:
-      started->result = attempt::result_kind::crashed;
-      return finish(id, started);
-    case crash_verdict::run: break;
+  const auto work =
+      running_work::of_item(started->handler->label, text_of(pending->getSender().getKey()),
+                            effect_work(owner_, id.first, id.second));
+  if (has_crashed_twice(relay_.node(), work)) {
+    started->result = attempt::result_kind::crashed;
+    return finish(id, started);
   }
+  // An operator may end the pause early, so a parked effect is checked again now and then.
+  if (const auto parked = check_parked(relay_.node(), work))
+    return defer(id, now_ms, std::clamp(parked->remaining, effect_recheck_delay, effect_lease));
 
   // The handler may block, so it runs on a thread of its own. The relay receives the result.
   started->trace = attempt_trace::start(relay_.node(), *pending, started->number);

@@ -20,6 +20,7 @@
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/crashes/parking.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -489,11 +490,14 @@ class timer_driver : driver_context {
     const auto lead_ms_max = reply.getNowMillis() - sent_ms;
     clock_lead_ms_ = std::min(std::max(clock_lead_ms_, lead_ms_min), lead_ms_max);
 
-    // Postpone the timers that wait for an upgrade, or they would fill every request and crowd out
-    // those that can fire. The more of them there are, the longer the delay: 1 s to about 30 s.
-    const auto delay =
+    // Postpone the timers that wait for an upgrade or are parked, or they would fill every request
+    // and crowd out those that can fire. The more of them there are, the longer the delay: 1 s to
+    // about 30 s, but not beyond the end of a pause.
+    duration delay =
         relay_blocked_delay *
         (1 + blocked_timers_factor_max * reply.getRecords().size() / timers_per_request_max);
+    if (const auto rest = time_until_next_retry(actor_.node()))
+      delay = std::min(delay, std::max<duration>(*rest, relay_retry_delay));
     owner_.index.with(partition_, [&](partition_work& work) {
       for (const auto waiting : reply.getRecords())
         work.timers.postpone(text_of(waiting),

@@ -26,6 +26,7 @@
 #include "runtime/core/token_bucket.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/stored_record.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/hidden_keys.hpp"
 
 #include <caf/actor_system.hpp>
@@ -257,9 +258,15 @@ class watch_hub final : public node_actor {
     if (kind == read_kind::stream)
       set_cursor(invoke, *handler, cursor_in(asked.getBody(), handler->request));
 
+    std::uint32_t partition = 0;
+    try {
+      partition = find_partition(*owner, asked, msg.watcher->sender);
+    } catch (const parked_error& parked) {
+      msg.watcher->end({outcome_kind::rejected, parked.reason, parked.what()});
+      return;
+    }
+
     // Join the read of the other watchers with the same Invoke, if there are any.
-    const auto partition =
-        owner->partition_of_entity(asked.getEntity().cStr(), text_of(asked.getKey()));
     auto& record = records_
                        .try_emplace({msg.service, hash_of_read(asked, partition), partition},
                                     watched_record{.owner = owner, .partition = partition})
@@ -271,6 +278,16 @@ class watch_hub final : public node_actor {
     read.watchers.push_back({.target = msg.watcher, .first_read = read.reads_started + 1});
     watchers_gauge_.add(1);
     mark_dirty(read);
+  }
+
+  /// Throws parked_error if the service's function partition_by() is parked.
+  std::uint32_t find_partition(const entities::hosted_service& owner, message::Invoke::Reader asked,
+                               sender_id sender) const {
+    const auto key = text_of(asked.getKey());
+    std::optional<unparked_scope> running;
+    if (owner.partition_by_label != nullptr)
+      running.emplace(node(), running_work::of_request(owner.partition_by_label, key, sender));
+    return owner.partition_of_entity(asked.getEntity().cStr(), key);
   }
 
   static repeated_read& find_or_add(watched_record& record, message::Invoke::Reader invoke,

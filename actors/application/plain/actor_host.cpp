@@ -16,12 +16,37 @@
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/plain/job_runner.hpp"
 #include "runtime/entity/entity_host.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <utility>
 
 namespace understudy::detail {
+
+namespace {
+
+/// Returns why the actor must not run on, or nullopt.
+std::optional<parked_work> check_own_code(const node_context& node, const receiver_info& receiver,
+                                          const running_work& own) {
+  if (auto parked = check_paused(node, own)) return parked;
+  return receiver.is_caf_actor ? check_paused(node, work_of_caf_actors) : std::nullopt;
+}
+
+}  // namespace
+
+running_work work_of_actor(const receiver_info& receiver) {
+  return running_work::without_key(intern_handler_label("actor " + receiver.name));
+}
+
+std::shared_ptr<actor> construct_actor(const node_context& node, const receiver_info& receiver,
+                                       const std::function<std::shared_ptr<actor>()>& make) {
+  const auto own = work_of_actor(receiver);
+  // The status shows this text for a while, so it omits the remaining time.
+  if (const auto parked = check_own_code(node, receiver, own))
+    throw std::runtime_error{parked->cause};
+  const unparked_scope running{node, own};
+  return make();
+}
 
 actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_info receiver,
                        std::shared_ptr<understudy::actor> object, const singleton_context& start,
@@ -49,6 +74,9 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
 
 caf::behavior actor_host::make_behavior() {
   inspect_backlog("open requests of a plain actor", [this] { return open_requests_.size(); });
+  // A CAF actor runs without messages to its host, which must still end it once it is parked.
+  if (receiver_.is_caf_actor)
+    post(node().registry->find(crash_reporter_key()), watch_crashes{address()});
   // A singleton may have lost its lease between its spawn and this first message.
   if (may_run()) {
     register_as(plain_actor_key(receiver_.name));
@@ -63,6 +91,11 @@ caf::behavior actor_host::make_behavior() {
 
 // Wraps every message, whether it is a request or the callback of a timer, a call or a watch.
 void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
+  // What has crashed another node's instance would probably crash this one too.
+  if (node().crashes->remembers_crashes())
+    if (const auto parked = check_own_code(node(), receiver_, own_work_))
+      return end_as_parked(parked->cause);
+
   const handler_scope labeled{node().ports, own_work_};
   const auto running = scope_.enter();
   if (may_run())
@@ -215,7 +248,7 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
       body.first.isStruct() ? body.first.getAs<capnp::AnyStruct>() : capnp::AnyStruct::Reader{};
   const auto work = running_work::of_content(handler->label, request->sender(), fields);
   if (const auto parked = check_parked(node(), work))
-    return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text});
+    return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text()});
 
   // Run the handler. A crash or a stall counts against this request.
   const handler_scope blamed{node().ports, work};
@@ -361,11 +394,29 @@ void actor_host::stop_object() {
   // Suppose that start() loads two values, and stop() saves both. After half a start(), a stop()
   // would overwrite the second value with its default.
   if (!has_started) return quit(caf::exit_reason::user_shutdown);
+
+  const auto work = work_of_ending("stop()");
+  if (const auto parked = check_paused(node(), work)) {
+    node().ports.log->write(
+        severity::warning, "actor_cut_off",
+        {{"actor", receiver_.name}, {"step", "stop"}, {"reason", parked->cause}});
+    return quit(caf::exit_reason::user_shutdown);
+  }
+  const handler_scope blamed{node().ports, work};
   lifecycle_ = lifecycle::stopping;
   run_lifecycle_step(receiver_.stop, [this] {
     lifecycle_ = lifecycle::stopped;
     quit_if_drained();
   });
+}
+
+/// Returns what a crash in `part`, which is stop() or the destructor, counts against. Each has its
+/// own name, because its bug is no reason to end the instances that run on the other nodes. In the
+/// actor of a connection, all code belongs to the client.
+running_work actor_host::work_of_ending(const char* part) const {
+  if (own_work_.subject.has_key()) return own_work_;
+  return running_work::without_key(
+      intern_handler_label(std::string{part} + " of actor " + receiver_.name));
 }
 
 /// Runs start() or stop(), and then `on_end`, unless the step throws.
@@ -409,7 +460,8 @@ void actor_host::on_exit() {
   // crash.
   if (!lifecycle_stack_.expired()) report_cut_off(is_stop_suspended() ? "stop" : "start");
   {
-    const work_scope blamed{*node().ports.crash_recorder, own_work_};
+    const auto work = work_of_ending("destructor");
+    const handler_scope blamed{node().ports, work};
     const auto running = scope_.enter();
     scope_.close();
   }
@@ -422,7 +474,12 @@ void actor_host::on_exit() {
 }
 
 void actor_host::destroy_object() {
-  const work_scope blamed{*node().ports.crash_recorder, own_work_};
+  // The only way not to run a parked destructor is to keep the object. A parked client cannot fill
+  // the memory in this way, because it cannot open further connections.
+  const auto work = work_of_ending("destructor");
+  if (check_paused(node(), work)) leak_until_exit(object_);
+
+  const handler_scope blamed{node().ports, work};
   const auto running = scope_.enter();
   object_.reset();
   transport_.reset();

@@ -32,6 +32,15 @@ namespace understudy::detail {
 /// which a node must stop all actors that use its replicas.
 inline constexpr std::chrono::seconds actor_stop_timeout{4};
 
+/// Returns what a crash counts against in an actor's constructor and start(), and in all that these
+/// have started.
+running_work work_of_actor(const receiver_info& receiver);
+
+/// Returns a new object from `make`. Throws if the actor's own code is parked, so that
+/// its supervisor treats it like an actor whose constructor throws.
+std::shared_ptr<actor> construct_actor(const node_context& node, const receiver_info& receiver,
+                                       const std::function<std::shared_ptr<actor>()>& make);
+
 class actor_host : public node_actor, public answering_actor {
  public:
   /// If `transport` is not null, it replaces the cluster as the receiver of the object's calls.
@@ -67,6 +76,8 @@ class actor_host : public node_actor, public answering_actor {
   /// Returns what a crash counts against if no request has started the code.
   const running_work& own_work() const { return own_work_; }
   void set_own_work(const running_work& work) { own_work_ = work; }
+  /// Ends the actor without its stop(), because its own code is parked after a crash.
+  virtual void end_as_parked(const std::string& cause) { fail(cause); }
   actor_scope& scope() { return scope_; }
 
  private:
@@ -87,6 +98,7 @@ class actor_host : public node_actor, public answering_actor {
   virtual void report_cut_off(const char* step);
 
   void intercept(kj::FunctionParam<void()> handle_message) final;
+  running_work work_of_ending(const char* part) const;
   void on_exit_request(caf::exit_msg& exit);
   void admit(const std::shared_ptr<actor_request>& request);
   void handle_request(const std::shared_ptr<actor_request>& request);
@@ -98,7 +110,7 @@ class actor_host : public node_actor, public answering_actor {
   void destroy_object();
 
   receiver_info receiver_;
-  running_work own_work_{intern_handler_label("actor " + receiver_.name)};
+  running_work own_work_ = work_of_actor(receiver_);
   std::optional<actor_transport> transport_;
   actor_scope scope_{*this, receiver_, [this] { return may_run(); }};
   std::optional<request_gate> gate_;

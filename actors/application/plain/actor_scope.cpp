@@ -2,7 +2,7 @@
 
 #include "actors/application/plain/job_runner.hpp"
 #include "runtime/entity/work/outbox.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 
 #include <algorithm>
 #include <stdexcept>
@@ -57,7 +57,7 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
                           job_callback on_end) {
   if (is_closed()) return;
   // The job and its callback belong to the current request, for crashes and for the turns of users.
-  on_end = continue_current_work(node().ports, std::move(on_end));
+  on_end = continue_current_work(node(), std::move(on_end));
   const auto request = request_scope::current();
   const auto user = request ? request->user() : default_user;
   auto& own_count = job_counts_[user];
@@ -117,6 +117,7 @@ call_outcome actor_scope::overloaded(const char* cause) const {
 void actor_scope::watch_nodes(node_watcher::callback f) {
   if (is_closed()) return;
   // One task can report several changes, and the lease can expire during the first callback.
+  f = continue_current_work(node(), std::move(f));
   node_watchers_.emplace_back(host_.node(), host_.handle(),
                               [this, f = std::move(f)](const auto& reachable) {
                                 if (may_act_()) f(reachable);
@@ -132,13 +133,16 @@ void actor_scope::log(std::string_view text) const {
 // simulation then runs the task in the actor's own node. A task from before drop_callbacks() does
 // nothing.
 shared_function<void(shared_function<void()>)> actor_scope::poster() {
-  return [this, address = host_.address(), drop_count = drop_count_](shared_function<void()> f) {
-    const auto alive = caf::actor_cast<caf::actor>(address);
-    if (!alive) return;
-    node().ports.clock->after({}, alive, task{[this, drop_count, f = std::move(f)] {
-                                if (f && drop_count == drop_count_) f();
-                              }});
-  };
+  const shared_function<void(const shared_function<void()>&)> run =
+      continue_current_work(node(), [](const shared_function<void()>& f) { f(); });
+  return
+      [this, run, address = host_.address(), drop_count = drop_count_](shared_function<void()> f) {
+        const auto alive = caf::actor_cast<caf::actor>(address);
+        if (!alive) return;
+        node().ports.clock->after({}, alive, task{[this, run, drop_count, f = std::move(f)] {
+                                    if (f && drop_count == drop_count_) run(f);
+                                  }});
+      };
 }
 
 // The jobs keep running, and still count toward the limits, so only their callbacks are replaced.

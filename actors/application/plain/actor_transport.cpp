@@ -17,7 +17,7 @@
 #include "runtime/core/calls/invocation.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/entity/builtin_requests.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 
 #include <fmt/format.h>
 
@@ -109,6 +109,16 @@ principal take_caller(submit_options& options) {
     if (const auto valid = validate_principal(*options.on_behalf_of); !valid)
       throw rejected{valid.error().text};
   return std::exchange(options.on_behalf_of, std::nullopt).value_or(principal{});
+}
+
+/// Returns against whom a crash in the receiver of a call counts: the call's end user, or else the
+/// caller of the work that makes the call. Otherwise one client of an actor could get a handler
+/// parked for all of them.
+sender_id sender_of_call(const submit_options& options) {
+  if (options.on_behalf_of && !options.on_behalf_of->name.empty())
+    return sender_id_of(options.on_behalf_of->name, {});
+  const auto* current = work_of_this_thread();
+  return current != nullptr ? current->work.subject.sender : sender_id::program;
 }
 
 /// Combines the call's idempotency key with its caller, so that the keys of different callers do
@@ -219,7 +229,7 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
   auto state = std::make_shared<detail::call_state>();
   // The callback continues the current request, so that a crash in it counts against that request.
   outcome_handler callback = continue_current_work(
-      host_.node().ports, [state](call_outcome&& result) { state->complete(std::move(result)); });
+      host_.node(), [state](call_outcome&& result) { state->complete(std::move(result)); });
   callback = host_.node().ports.observer->trace_call(host_.name(), request, std::move(callback));
   submit(std::move(request), std::move(callback));
   return state;
@@ -296,11 +306,13 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
     throw rejected{"only a request to an entity has a caller; omit on_behalf_of"};
   const auto timeout = request.options.timeout;
   detail::check_timeout(timeout);
+  const auto sender = sender_of_call(request.options);
 
   // A record-level request goes to the gateway of its service as it is.
   if (request.to.receiver_class == nullptr) {
     check_service_name(host_.node(), request.to.key);
     execute_request call{type, request.body, std::move(callback), request.options, type};
+    call.flow.sender = sender;
     scope_idempotency_key(call, {}, /*is_public=*/true);
     keep_until_outcome(room, call.callback);
     return gateways_->submit(request.to.key, std::move(call));
@@ -318,6 +330,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
         .callback = post_outcome_to(host_, std::move(callback)),
         .options = {.timeout = timeout, .traceparent = std::move(request.options.traceparent)},
         .counted_as = type,
+        .flow = {.sender = sender},
         .node = std::move(request.to.key),
         .order = order_,
         .port = port_ ? port_->id : 0};
@@ -335,6 +348,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
   request.options.read_only |= is_query;
   execute_request call{capnp::typeId<message::Invoke>(), invoke_of(request, *to.info, caller),
                        std::move(callback), request.options, entity_call_type(to.info->name, type)};
+  call.flow.sender = sender;
   scope_idempotency_key(call, caller, handler != nullptr && handler->is_public);
   if (request.resume || (handler != nullptr && handler->has_responder))
     await_late_reply(host_, to.service->name(), call, request.resume.value_or(""), watches_);
@@ -345,7 +359,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
 }
 
 void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
-  watch->notify = continue_current_work(host_.node().ports, std::move(watch->notify));
+  watch->notify = continue_current_work(host_.node(), std::move(watch->notify));
   subscribe(watch->read, std::make_shared<actor_subscription>(host_, watch, watches_));
 }
 
@@ -359,6 +373,7 @@ void actor_transport::hold_watches(bool is_held) {
 void actor_transport::subscribe(detail::call_request read,
                                 std::shared_ptr<subscription> watcher) try {
   const auto of = locate_receiver(host_.node(), read.to);
+  watcher->sender = sender_of_call(read.options);
   post_when_running(host_, watch_hub_key(),
                     understudy::start_watch{of.service->name(),
                                             invoke_of(read, *of.info, take_caller(read.options)),

@@ -14,7 +14,7 @@
 
 #include "actors/application/plain/actor_scope.hpp"
 #include "actors/application/plain/request_gate.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <caf/send.hpp>
@@ -79,14 +79,17 @@ caf::actor caf_link::make_handle(starter start) const {
     // not start another call.
     if (mail.id.is_response()) return;
 
-    // The call starts on the event loop. A host that has ended or has lost its lease drops the
-    // task, and the destructor of the caf_call then sends the rejection.
+    const auto start_call = [&object = *link.object, start,
+                             call = std::make_shared<caf_call>(std::move(mail))] {
+      if (!start(object, call))
+        call->fail({outcome_kind::rejected, message::Reason::MALFORMED,
+                    "the message is not one caf_message<T> that the receiver lists"});
+    };
+    // The call starts on the event loop, for the caller of the request that the sender is handling.
+    // A host that has ended or has lost its lease drops the task, and the destructor of the
+    // caf_call then sends the rejection.
     post(caf::actor_cast<caf::actor>(link.host),
-         task{[&object = *link.object, start, call = std::make_shared<caf_call>(std::move(mail))] {
-           if (!start(object, call))
-             call->fail({outcome_kind::rejected, message::Reason::MALFORMED,
-                         "the message is not one caf_message<T> that the receiver lists"});
-         }});
+         task{continue_current_work(*link.node, start_call)});
   });
 }
 
@@ -94,7 +97,7 @@ caf::actor caf_link::make_handle(starter start) const {
 
 void caf_host::start() {
   auto& host = scope("start()").host();
-  link_ = {&host.system(), host.address(), this};
+  link_ = {&host.system(), host.address(), this, &host.node()};
   const auto child = spawn_({node().name, start_context(), link_});
   if (!child) throw std::invalid_argument{"the function has spawned no CAF actor"};
   child_ = child.address();

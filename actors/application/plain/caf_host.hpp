@@ -23,7 +23,8 @@
 
 namespace understudy {
 struct caf_context;
-}
+struct node_context;
+}  // namespace understudy
 
 namespace understudy::detail {
 
@@ -88,7 +89,9 @@ struct caf_link {
 
   caf::actor_system* system = nullptr;
   caf::actor_addr host = {};
-  caller* object = nullptr;  ///< Valid only in a task of `host`.
+  // These two are valid only in a task of `host`.
+  caller* object = nullptr;
+  const node_context* node = nullptr;
 };
 
 /// Converts to `caf::actor`, and to any typed handle.

@@ -18,8 +18,7 @@
 #include "actors/application/plain/actor_host.hpp"
 #include "actors/application/plain/port_calls.hpp"
 #include "actors/client/gateway.hpp"
-#include "runtime/node/crashes/crash_ledger.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/sockets/socket_server.hpp"
 #include "runtime/node/telemetry/log_limiter.hpp"
@@ -47,8 +46,7 @@ static caf::error exit_reason_of(const std::exception_ptr& thrown) try {
 /// requests of a protocol apart, so the whole connection is one, with the client's address as key.
 static running_work work_of_connection(const receiver_info& receiver,
                                        const accepted_socket& socket) {
-  return running_work::of_request(intern_handler_label("actor " + receiver.name),
-                                  client_address_of(socket.peer),
+  return running_work::of_request(work_of_actor(receiver).handler, client_address_of(socket.peer),
                                   sender_id_of(socket.certificate_login.user, socket.peer));
 }
 
@@ -149,6 +147,13 @@ class connection_host final : public actor_host, private call_transport {
   /// Returns true if the actor's callbacks may run: until it closes, and again during its stop().
   bool may_run() const override {
     return phase_ == phase::stopping || (phase_ < phase::closing && !client_.is_closing_);
+  }
+  /// A client that has crashed nodes is refused when it connects, but it may have opened this
+  /// connection earlier.
+  void end_as_parked(const std::string& cause) override {
+    socket_->abort(cause);
+    send_queued_calls();
+    end();
   }
   // Clients decide how often this happens, so it gets no log line of its own.
   void report_cut_off(const char* step) override { count_loss(step); }
@@ -337,18 +342,12 @@ class connection_host final : public actor_host, private call_transport {
     input_ = rest;
   }
 
-  /// Returns true if the client's input may run. A client that has crashed nodes is refused when it
-  /// connects, but it may have opened this connection earlier. Its socket is then aborted. If the
-  /// client only seems to block another node, its input pauses for one heartbeat.
+  /// Returns true if the client's input may run. If the client seems to block another node, its
+  /// input pauses for one heartbeat, because the handler on that node may only be slow.
   bool is_client_admitted() {
-    const auto parked = check_parked(node(), own_work());
-    if (!parked) return true;
-    if (parked->reason == message::Reason::PARKED) {
-      socket_->abort(parked->text);
-    } else {  // The handler on the other node may only be slow.
-      is_suspected_ = true;
-      scope().after(node().timing.heartbeat, task{[this] { is_suspected_ = false; }});
-    }
+    if (!check_parked(node(), own_work())) return true;
+    is_suspected_ = true;
+    scope().after(node().timing.heartbeat, task{[this] { is_suspected_ = false; }});
     return false;
   }
 
@@ -502,7 +501,7 @@ class connection_listener final : public node_actor {
     // try again later.
     const auto work = work_of_connection(*definition_.connection, *socket);
     if (const auto parked = check_parked(node(), work)) {
-      if (parked->reason == message::Reason::PARKED) return socket->abort(parked->text);
+      if (parked->reason == message::Reason::PARKED) return socket->abort(parked->text());
       after(node().timing.heartbeat, [this, socket] { accept(socket); });
       return;
     }

@@ -1,6 +1,7 @@
 #include "actors/application/plain/job_runner.hpp"
 
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
+#include "runtime/node/findings/notices.hpp"
 
 #include <caf/actor_system.hpp>
 #include <kj/mutex.h>
@@ -45,6 +46,7 @@ class job_runner final : public node_actor {
 
   void on_exit() override {
     node_actor::on_exit();
+    for (auto& [actor, pool] : pools_) withdraw_stuck_report(actor, pool);
     pools_.clear();
     // The thread of an abandoned job may still use its actor's object.
     for (const auto& [number, job] : std::exchange(running_, {}))
@@ -68,7 +70,9 @@ class job_runner final : public node_actor {
     std::uint32_t last_user = 0;  ///< Of the last job that has started. A drop costs no turn.
     time_point stopping_since;    ///< Of the last object that has left jobs behind.
     std::map<std::uint64_t, ended_job> last_jobs;  ///< By the type of the job's request.
+    time_point last_start;                         ///< When the youngest job has started.
     bool is_sweep_scheduled = false;
+    bool is_reported_stuck = false;
   };
 
   static bool is_stopped(const submit_job& job) { return job.body->stop.stop_requested(); }
@@ -82,6 +86,7 @@ class job_runner final : public node_actor {
   void submit(const submit_job& job) {
     auto& pool = pools_[job.actor];
     if (pool.running >= job.concurrency) {
+      report_if_stuck(pool, job);
       pool.waiting.emplace(job.user, job);
       return schedule_sweep(pool);
     }
@@ -115,11 +120,29 @@ class job_runner final : public node_actor {
     after(node().timing.heartbeat, [this, &pool] {
       pool.is_sweep_scheduled = false;
       std::erase_if(pool.waiting, [&, time = now()](const auto& each) {
+        report_if_stuck(pool, each.second);
         if (!may_wait(pool, each.second, time)) drop(each.second);
         return each.second.body->is_dropped;
       });
       schedule_sweep(pool);
     });
+  }
+
+  /// Reports the actor of `pool`, whose slots are all taken, if they keep the request of `job`
+  /// waiting, and none has become free for long.
+  void report_if_stuck(job_pool& pool, const submit_job& job) {
+    const auto timeout = node().timing.handler_timeout();
+    const bool holds_up_request = job.request && job.request->is_open();
+    if (pool.is_reported_stuck || !holds_up_request || now() - pool.last_start < timeout) return;
+    pool.is_reported_stuck = true;
+    node().notices->replace(
+        "jobs of " + job.actor,
+        {findings::actor_stuck({node().name}, job.actor, findings::stuck_part::jobs, timeout)});
+  }
+
+  void withdraw_stuck_report(const std::string& actor, job_pool& pool) {
+    if (std::exchange(pool.is_reported_stuck, false))
+      node().notices->replace("jobs of " + actor, {});
   }
 
   /// Fills the free slots. The users take turns, so that one user's jobs cannot starve the others.
@@ -138,7 +161,11 @@ class job_runner final : public node_actor {
   void start(job_pool& pool, const submit_job& job) {
     // The owner may have ended, or lost its lease, while the job waited.
     if (is_stopped(job) || !job.may_start()) return drop(job);
+    // Its work may also have been parked. The job's callback then fails the actor.
+    if (job.body->origin.handler != nullptr && check_paused(node(), job.body->origin))
+      return drop(job);
     ++pool.running;
+    pool.last_start = now();
     pool.last_user = job.user;
     running_.emplace(++start_count_, running_job{job.body, job.object.lock()});
 
@@ -149,8 +176,9 @@ class job_runner final : public node_actor {
          .stop = job.body->observes_stop ? job.body->stop : std::stop_token{}},
         handle(),
         task{[this, &pool, number = start_count_, owner = job.owner, on_end = job.on_end,
-              type = job.request ? job.request->type() : 0, started_at = now()] {
+              actor = job.actor, type = job.request ? job.request->type() : 0, started_at = now()] {
           --pool.running;
+          withdraw_stuck_report(actor, pool);
           running_.erase(number);
           pool.last_jobs[type] = {now(), now() - started_at};
           post(caf::actor_cast<caf::actor>(owner), on_end);
@@ -198,10 +226,14 @@ class job_runner final : public node_actor {
 
 }  // namespace
 
-void job_owner::leak_object() const {
+void leak_until_exit(std::shared_ptr<void> object) {
   // The objects stay reachable, so that a leak checker does not report them.
   static auto& leaked = *new kj::MutexGuarded<std::vector<std::shared_ptr<void>>>;
-  leaked.lockExclusive()->push_back(object_.lock());
+  leaked.lockExclusive()->push_back(std::move(object));
+}
+
+void job_owner::leak_object() const {
+  leak_until_exit(object_.lock());
 }
 
 actor_key job_runner_key() {

@@ -15,6 +15,10 @@
 /// busy. A job that finds a free slot starts unless its caller has left. Once the request is done,
 /// its jobs wait without a limit, because the reply may have promised them.
 ///
+/// A thread cannot be interrupted. If a request needs a slot while all of them have been busy for
+/// timing::handler_timeout(), the runner therefore reports the actor, until one of its jobs
+/// returns.
+///
 /// On a graceful shutdown, all plain actors have ended before the runner, so every job has been
 /// told to stop. The runner waits for the running jobs as long as a relay waits for effects. That
 /// time counts from the stop() of their actor, because a singleton may already have waited for the
@@ -71,6 +75,9 @@ class job_owner {
   std::weak_ptr<void> object_;
   task destroy_object_;
 };
+
+/// Keeps `object` from being destroyed. Thread-safe.
+void leak_until_exit(std::shared_ptr<void> object);
 
 struct submit_job {
   std::string actor;  ///< The name of the owner.

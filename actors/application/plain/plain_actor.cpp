@@ -4,7 +4,7 @@
 
 #include "actors/application/plain/actor_host.hpp"
 #include "actors/application/plain/actor_scope.hpp"
-#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <stdexcept>
@@ -27,7 +27,7 @@ app_actor detail::place_actor(receiver_info receiver,
   // supervisor.
   if (receiver.is_singleton) return {receiver.name, {}, receiver, std::move(make_object)};
   const auto start = [receiver, make_object](caf::actor_system& system, const node_ptr& node) {
-    return spawn_plain_actor(system, node, receiver, make_object());
+    return spawn_plain_actor(system, node, receiver, construct_actor(*node, receiver, make_object));
   };
   return {receiver.name, start, receiver};
 }
@@ -67,8 +67,7 @@ time_point actor::now() const {
 
 timer_handle actor::after(any_duration delay, shared_function<void()> f) {
   auto& own = scope_for_callback("after()");
-  return timer_handle{
-      own.after(delay, task{continue_current_work(own.node().ports, std::move(f))})};
+  return timer_handle{own.after(delay, task{continue_current_work(own.node(), std::move(f))})};
 }
 
 // The coroutine awaits a call_state, which the timer completes. As after any call, the rest of the

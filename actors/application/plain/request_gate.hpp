@@ -11,6 +11,8 @@
 /// the waiting requests take turns, so that one user's flood does not stop the others. Under
 /// overload, the oldest request would always start just before its deadline, and end after it. A
 /// request is therefore rejected in its turn unless a handler like the last one would end in time.
+/// If a request waits for a CAF actor that has been busy for timing::handler_timeout(), the gate
+/// reports that actor.
 
 #include <understudy/service.hpp>
 
@@ -18,6 +20,7 @@
 #include "actors/application/plain/actor_scope.hpp"
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
+#include "runtime/node/findings/notices.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/node_actor.hpp"
 
@@ -51,6 +54,7 @@ class request_gate final : public call_transport {
   /// Handles `request` now or in its turn, or rejects it at its start_limit().
   void admit(const request_ptr& request) {
     if (awaited_.empty() && waiting_.empty()) return handle_(request);
+    report_if_stuck();
     const auto user = request->user();
     auto& memory =
         memory_.try_emplace(user, &host_.node(), memory_use::waiting_requests).first->second;
@@ -63,7 +67,8 @@ class request_gate final : public call_transport {
     const std::pair place{user, ++last_number_};
     const auto time_out = [this, place] {
       if (awaited_.empty() || !waiting_.contains(place)) return;
-      const auto& [reason, awaited] = awaited_.begin()->second;
+      report_if_stuck();
+      const auto& [reason, awaited, since] = awaited_.begin()->second;
       waiting_.extract(place).mapped().request->finish(
           call_outcome{outcome_kind::rejected, reason,
                        "request timed out: " + (host_.name() + (" on " + host_.node().name)) +
@@ -73,21 +78,31 @@ class request_gate final : public call_transport {
                        charge};
   }
   /// Drops the waiting requests, which go back to their callers' nodes for the next instance.
-  void clear() { waiting_.clear(); }
+  void clear() {
+    waiting_.clear();
+    withdraw_stuck_report();
+  }
   /// Closes the gate until the returned function has been called, on any thread. A request that
   /// times out meanwhile is rejected for `reason`, with a text that names `awaited`.
   shared_function<void()> hold(message::Reason reason, std::string awaited) {
-    awaited_[++last_number_] = {reason, std::move(awaited)};
+    awaited_[++last_number_] = {reason, std::move(awaited), host_.now()};
     // The task runs after the object's own callback.
     return [this, host = host_.address(), number = last_number_, reason, since = host_.now()] {
       post(caf::actor_cast<caf::actor>(host), task{[this, number, reason, since] {
              awaited_.erase(number);
+             withdraw_stuck_report();
              release_next(reason == message::Reason::OVERLOADED ? host_.now() - since : duration{});
            }});
     };
   }
 
  private:
+  /// What keeps the gate closed.
+  struct obstacle {
+    message::Reason reason;  ///< OVERLOADED if it is a busy CAF actor.
+    std::string text;
+    time_point since;
+  };
   struct waiter {
     request_ptr request;
     shared_function<void()> cancel_timeout;
@@ -102,6 +117,23 @@ class request_gate final : public call_transport {
   void shed(actor_request& request, const std::string& why) const {
     request.finish(call_outcome::rejected(message::Reason::OVERLOADED, host_.name() + why, ""));
   }
+  void report_if_stuck() {
+    if (is_reported_stuck_ || awaited_.empty()) return;
+    const auto& node = host_.node();
+    const auto& oldest = awaited_.begin()->second;
+    const auto timeout = node.timing.handler_timeout();
+    if (oldest.reason != message::Reason::OVERLOADED || host_.now() - oldest.since < timeout)
+      return;
+    is_reported_stuck_ = true;
+    node.notices->replace(notice_source(),
+                          {findings::actor_stuck({node.name}, host_.name(),
+                                                 findings::stuck_part::caf_handler, timeout)});
+  }
+  void withdraw_stuck_report() {
+    if (std::exchange(is_reported_stuck_, false))
+      host_.node().notices->replace(notice_source(), {});
+  }
+  std::string notice_source() const { return std::string{"gate of "} + host_.name(); }
   /// Each request gets a task of its own, so that the host checks its lease in between.
   void release_next(duration last_handler) {
     if (!awaited_.empty() || waiting_.empty()) return;
@@ -122,11 +154,12 @@ class request_gate final : public call_transport {
   node_actor& host_ = scope_.host();
   call_transport& next_;
   std::function<void(const request_ptr&)> handle_;
-  std::map<std::uint64_t, std::pair<message::Reason, std::string>> awaited_;
+  std::map<std::uint64_t, obstacle> awaited_;
   std::map<std::uint32_t, memory_claim> memory_;  ///< By user. Outlives `waiting_`.
   std::map<std::pair<std::uint32_t, std::uint64_t>, waiter> waiting_;  ///< By user and number.
   std::uint32_t last_user_ = 0;
   std::uint64_t last_number_ = 0;
+  bool is_reported_stuck_ = false;
 };
 
 }  // namespace understudy::detail

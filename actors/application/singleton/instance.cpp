@@ -54,8 +54,8 @@ class instance_host final : public detail::actor_host {
 caf::actor spawn_instance(caf::actor_system& system, const node_ptr& node,
                           const app_actor& definition, const singleton_context& start,
                           duration heartbeat) {
-  return system.spawn<instance_host>(node, definition, definition.make_instance(), start,
-                                     heartbeat);
+  auto object = detail::construct_actor(*node, *definition.receiver, definition.make_instance);
+  return system.spawn<instance_host>(node, definition, std::move(object), start, heartbeat);
 }
 
 }  // namespace understudy::singletons

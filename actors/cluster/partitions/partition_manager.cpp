@@ -287,6 +287,18 @@ class partition_manager final : public supervisor {
       after(hold_poll_interval, [this, index, holder] { await_release(index, holder); });
   }
 
+  /// Reports that the partition's replica is gone, as soon as the commit hook is not parked.
+  void tell_hook_of_deletion(std::size_t index) {
+    const auto& partition = partitions_[index];
+    if (report_deletion(node(), partition.definition->name(), partition.id,
+                        environment_->on_commit))
+      return;
+    after(node().timing.heartbeat_timeout, [this, index] {
+      // A new replica reports a reset of its own.
+      if (!partitions_[index].runs_replica()) tell_hook_of_deletion(index);
+    });
+  }
+
   /// Spawns the actor that the partition should have now. The supervisor calls this for each start
   /// of a child, after the partition's previous actor has exited.
   caf::actor spawn_actor(std::size_t index) {
@@ -300,8 +312,7 @@ class partition_manager final : public supervisor {
     // Make the rest of the node forget a replica that has moved away.
     if (ends_replica) {
       node().disk_space->erase_replica(replica_key(definition.name(), partition.id));
-      if (definition.name() != metadata_group_name)
-        report_deletion(node(), definition.name(), partition.id, environment_->on_commit);
+      if (definition.name() != metadata_group_name) tell_hook_of_deletion(index);
     }
 
     if (partition.runs_replica() && partition.stored) partition.stored->has_files = true;

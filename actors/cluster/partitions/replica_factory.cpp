@@ -14,6 +14,7 @@
 #include "actors/replication/replica/partition_files.hpp"
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
 #include "runtime/node/cluster/node_status.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/settings/node_settings.hpp"
@@ -31,6 +32,25 @@ namespace {
 bool predates_directory(const node_context& node, const std::string& name) {
   return name != metadata_group_name &&
          std::ranges::count(node.identity->origin().found_groups, name) > 0;
+}
+
+/// Makes each merge function of `definition` run under a name of its own, with the record's key and
+/// the caller of the current work. A read throws parked_error while the function is parked.
+crdt::merge_wrapper name_merges(const node_context& node, const service& definition) {
+  return [&node, &definition](const record_kinds::kind& kind) -> crdt::keyed_merger {
+    const auto* label =
+        intern_handler_label("merge of " + kind.display_name() + " of " + definition.name());
+    return [&node, label, merge = kind.merge, prefix_bytes = kind.prefix().size()](
+               std::string_view stored_key, const std::vector<std::string_view>& versions) {
+      // Outside any work, it is the replica that reads the record, for the commit hook.
+      const auto* outer = work_of_this_thread();
+      const auto sender = outer != nullptr ? outer->work.subject.sender : sender_id::commits;
+      auto work = running_work::of_request(label, stored_key.substr(prefix_bytes), sender);
+      work.is_subroutine = outer != nullptr;
+      const unparked_scope running{node, work};
+      return merge(versions);
+    };
+  };
 }
 
 /// Collects what the roles of a leader-follower replica need to know about their partition.
@@ -112,7 +132,7 @@ caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context&
 }
 
 /// Like make_raft_group(), without the parts that depend on the running node.
-multi_writer::group make_multi_writer_group(const cluster_view& view,
+multi_writer::group make_multi_writer_group(const node_context& node, const cluster_view& view,
                                             const replica_environment& environment,
                                             const service& definition,
                                             const service_config& settings,
@@ -124,7 +144,7 @@ multi_writer::group make_multi_writer_group(const cluster_view& view,
           .assignment = multi_writer::assignment_in(view, definition.name(), partition),
           .words = traits.labels,
           .acknowledge = settings.acknowledge,
-          .plans = merge_plans_of(definition, settings.conflicts),
+          .plans = merge_plans_of(definition, settings.conflicts, name_merges(node, definition)),
           .directory = log_directory_of(traits.directory(definition.name()), partition),
           .on_commit = environment.on_commit,
           .move_budget = environment.move_budget};
@@ -155,8 +175,9 @@ service_config settings_of(const cluster_config& config, const std::string& name
   return found != nullptr ? *found : service_config{};
 }
 
-crdt::merge_plans merge_plans_of(const service& definition, conflict_policy conflicts) {
-  const auto plans = crdt::merge_plans::from_service(definition, conflicts);
+crdt::merge_plans merge_plans_of(const service& definition, conflict_policy conflicts,
+                                 const crdt::merge_wrapper& wrap) {
+  const auto plans = crdt::merge_plans::from_service(definition, conflicts, wrap);
   if (!plans) throw std::invalid_argument{plans.error().text};
   return *plans;
 }
@@ -169,7 +190,7 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
   const auto* assigned = view->find_assignment(definition.name(), partition.index);
 
   const auto multi_writer_group = [&] {
-    auto made = make_multi_writer_group(*view, environment, definition, settings, partition);
+    auto made = make_multi_writer_group(*node, *view, environment, definition, settings, partition);
 
     // The other replicas may have data that an empty replica lacks if the group is older than this
     // directory, if a move has added this replica, or if the group has completed a move before.

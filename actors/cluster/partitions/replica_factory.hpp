@@ -42,7 +42,8 @@ service_config settings_of(const cluster_config& config, const std::string& name
 
 /// Returns the merge rules of the records of `definition`.
 /// @throws std::invalid_argument if the merge annotations of a record type are invalid.
-crdt::merge_plans merge_plans_of(const service& definition, conflict_policy conflicts);
+crdt::merge_plans merge_plans_of(const service& definition, conflict_policy conflicts,
+                                 const crdt::merge_wrapper& wrap = {});
 
 /// Spawns the actor that represents `partition` of `definition` on `node`, under the node's current
 /// cluster view. For a leaderless service, that actor is the coordinator. `since` is the

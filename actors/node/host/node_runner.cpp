@@ -195,6 +195,9 @@ class app_assembly final : public node_assembly {
     options.memory = std::make_shared<memory_limit>(
         local_.name,
         embedding ? make_record_memory_probe(limit) : make_live_memory_probe(limit, process_nodes));
+    // The limit of an embedded node says nothing about the rest of its process.
+    options.process_memory =
+        make_memory_gauge(embedding ? available_memory() : limit * process_nodes);
     return done{};
   }
 

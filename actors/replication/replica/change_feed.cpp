@@ -1,7 +1,8 @@
 #include "actors/replication/replica/change_feed.hpp"
 
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
-#include "runtime/service/execute.hpp"
+#include "runtime/entity/entity_host.hpp"
+#include "runtime/node/crashes/parking.hpp"
 
 #include <stdexcept>
 #include <utility>
@@ -19,16 +20,32 @@ class deleted_records final : public committed_records {
   }
 };
 
-}  // namespace
+/// One hook serves all services and partitions, so one bug has one name.
+constexpr running_work work_of_commit_hook{"on_commit", {.sender = sender_id::commits}};
 
-void report_deletion(const node_context& node, std::string_view service, partition_id partition,
-                     const commit_hook& hook) try {
-  if (hook)
-    hook({node, service, partition, /*is_reset=*/true, {}, deleted_records{}, /*is_deleted=*/true});
-} catch (...) {
+/// Logs the current exception.
+void log_hook_failure(const node_context& node, std::string_view service, partition_id partition) {
   node.ports.log->write(
       severity::error, "commit_hook_failed",
       {{"service", group_name(service, partition)}, {"reason", rejection_from_exception().text}});
+}
+
+}  // namespace
+
+bool report_deletion(const node_context& node, std::string_view service, partition_id partition,
+                     const commit_hook& hook) try {
+  const deleted_records none;
+  const commit_event event{node, service, partition,          /*is_reset=*/true,
+                           {},   none,    /*is_deleted=*/true};
+  if (const auto observer = node.entity_host->commit_observer(service)) observer(event);
+  if (!hook) return true;
+  if (check_parked(node, work_of_commit_hook)) return false;
+  const handler_scope running{node.ports, work_of_commit_hook};
+  hook(event);
+  return true;
+} catch (...) {
+  log_hook_failure(node, service, partition);
+  return true;
 }
 
 change_feed::change_feed(node_ptr node, std::string service, partition_id partition,
@@ -36,6 +53,7 @@ change_feed::change_feed(node_ptr node, std::string service, partition_id partit
     : node_(std::move(node)),
       service_(std::move(service)),
       partition_(partition),
+      observer_(node_->entity_host->commit_observer(service_)),
       hook_(std::move(hook)),
       records_(std::move(records)) {}
 
@@ -48,7 +66,7 @@ void change_feed::before_clear() {
 }
 
 void change_feed::publish(std::span<const record_change> changes) {
-  if (!suspended_ && !changes.empty()) call_hook(/*is_reset=*/false, changes);
+  if (!suspended_ && !changes.empty()) report(/*is_reset=*/false, changes);
 }
 
 void change_feed::suspend() {
@@ -61,16 +79,61 @@ void change_feed::resume() {
   suspended_ = false;
 
   // The hook has missed changes, and must read the records anew.
-  call_hook(/*is_reset=*/true, {});
+  report(/*is_reset=*/true, {});
 }
 
 /// An exception of the hook restarts the replica, with a reason that names the hook.
-void change_feed::call_hook(bool is_reset, std::span<const record_change> changes) const try {
-  if (hook_) hook_({*node_, service_, partition_, is_reset, changes, *records_});
+void change_feed::report(bool is_reset, std::span<const record_change> changes) try {
+  const commit_event event{*node_, service_, partition_, is_reset, changes, *records_};
+  if (observer_) observer_(event);
+  if (hook_) call_hook(event);
 } catch (...) {
   const auto cause = rejection_from_exception().text;
   node_->ports.observer->on_exception("the hook on_commit", cause);
   throw std::runtime_error{"the commit hook failed: " + cause};
+}
+
+/// Passes `event` to the hook, or a reset if the hook has missed earlier events.
+void change_feed::call_hook(const commit_event& event) {
+  // A hook that is up to date would lose all its state by waiting, so a suspicion does not stop it.
+  if (!obstacle_ && check_paused(*node_, work_of_commit_hook)) obstacle_ = work_of_commit_hook;
+  const bool must_wait =
+      obstacle_ && (check_parked(*node_, *obstacle_) || check_parked(*node_, work_of_commit_hook));
+  if (must_wait) return await_end_of_pause();
+
+  try {
+    const handler_scope running{node_->ports, work_of_commit_hook};
+    if (obstacle_)
+      hook_({*node_, service_, partition_, /*is_reset=*/true, {}, *records_});
+    else
+      hook_(event);
+    obstacle_.reset();
+  } catch (const parked_error& parked) {
+    obstacle_ = parked.work;
+    await_end_of_pause();
+  }
+}
+
+/// Makes sure that the hook gets its reset even if no further change comes. The feed passes from
+/// one role's actor to the next, so the timer runs in the crash reporter, on the same event loop.
+void change_feed::await_end_of_pause() {
+  const auto reporter = node_->registry->find(crash_reporter_key());
+  if (timer_anchor_ || !reporter) return;
+  timer_anchor_ = std::make_shared<change_feed*>(this);
+  node_->ports.clock->after(node_->timing.heartbeat_timeout, reporter,
+                            task{[anchor = std::weak_ptr{timer_anchor_}] {
+                              if (const auto feed = anchor.lock()) (*feed)->retry_hook();
+                            }});
+}
+
+void change_feed::retry_hook() try {
+  timer_anchor_.reset();
+  // A suspended feed reports a reset anyway when it resumes.
+  if (obstacle_ && !suspended_)
+    call_hook({*node_, service_, partition_, /*is_reset=*/true, {}, *records_});
+} catch (...) {
+  // The next change repeats the reset within the replica, which the exception then restarts.
+  log_hook_failure(*node_, service_, partition_);
 }
 
 void change_feed::start_export(const std::shared_ptr<snapshot_export>& snapshot) {

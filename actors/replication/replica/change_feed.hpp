@@ -1,15 +1,21 @@
 #pragma once
-/// Passes the committed changes of one replica to their consumers: the application's commit hook
-/// and a running snapshot export. The store of every replication pattern reports to one feed.
+/// Passes the committed changes of one replica to their consumers: the runtime of entities, the
+/// application's commit hook, and a running snapshot export. The store of every replication pattern
+/// reports to one feed.
 ///
 /// The feed is suspended while the records are inconsistent, as during the start of the replica or
 /// the installation of a snapshot. A suspended feed ignores changes, and reports one reset when the
 /// feed resumes. A new feed is suspended.
+///
+/// While the application's hook is parked after a crash (parking.hpp), the feed skips it, and owes
+/// it a reset. The replica serves on, so that a write can still repair the value that the hook
+/// cannot handle.
 
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -22,11 +28,14 @@ class change_feed {
   /// `hook` may be null. `records` must stay usable as long as the feed is not suspended.
   change_feed(node_ptr node, std::string service, partition_id partition, commit_hook hook,
               std::unique_ptr<committed_records> records);
+  change_feed(change_feed&&) = delete;
 
   const committed_records& records() const { return *records_; }
   bool is_suspended() const { return suspended_; }
   /// Returns true if publish() has a consumer. Otherwise the caller need not collect the changes.
-  bool is_observed() const { return !suspended_ && hook_; }
+  bool is_observed() const { return !suspended_ && (observer_ || hook_); }
+  /// Returns true if a consumer needs the results of the application's merge functions.
+  bool needs_merged_values() const { return static_cast<bool>(hook_); }
   /// Returns true if the caller must announce each change with before_change() or before_clear().
   bool is_exporting() const { return !export_.expired(); }
 
@@ -49,21 +58,31 @@ class change_feed {
   result<std::string> read_export(snapshot_export& snapshot);
 
  private:
-  void call_hook(bool is_reset, std::span<const record_change> changes) const;
+  void report(bool is_reset, std::span<const record_change> changes);
+  void call_hook(const commit_event& event);
+  void await_end_of_pause();
+  void retry_hook();
   void cancel_export(const std::string& reason);
 
   node_ptr node_;
   std::string service_;
   partition_id partition_;
+  commit_hook observer_;  ///< See entity_host::commit_observer().
   commit_hook hook_;
+  /// The parked code because of which the hook has missed events: the hook itself, or a merge
+  /// function that it needs. nullopt while the hook is up to date.
+  std::optional<running_work> obstacle_;
+  /// Lets the timer of await_end_of_pause() find this feed. Null while there is no such timer.
+  std::shared_ptr<change_feed*> timer_anchor_;
   std::unique_ptr<committed_records> records_;
   std::weak_ptr<snapshot_export> export_;
   bool suspended_ = true;
 };
 
-/// Tells `hook`, which may be null, that `node` no longer stores `partition`. Logs an exception of
-/// the hook, because no replica is left to restart.
-void report_deletion(const node_context& node, std::string_view service, partition_id partition,
-                     const commit_hook& hook);
+/// Tells the runtime and `hook`, which may be null, that `node` no longer stores `partition`. Logs
+/// an exception of the hook, because no replica is left to restart.
+/// @returns false if the hook is parked, and the report must be repeated.
+[[nodiscard]] bool report_deletion(const node_context& node, std::string_view service,
+                                   partition_id partition, const commit_hook& hook);
 
 }  // namespace understudy

@@ -56,7 +56,7 @@ class content_hasher {
   unsigned object_count_ = 0;
 };
 
-/// Returns the hash of the part of `body` that can be read.
+/// Returns the hash of the part of `body` that can be read. Is never 0, which means "no key".
 template <class Reader>
 std::uint64_t hash_content(Reader body) {
   content_hasher hasher;
@@ -65,7 +65,7 @@ std::uint64_t hash_content(Reader body) {
   } catch (const kj::Exception&) {
     // The handler reports a malformed part if it reads that part.
   }
-  return hasher.hash();
+  return std::max<std::uint64_t>(hasher.hash(), 1);
 }
 
 }  // namespace
@@ -87,7 +87,7 @@ std::string client_address_of(std::string_view peer) {
 
 sender_id sender_id_of(std::string_view user, std::string_view peer) {
   const auto hash = user.empty() ? key_hash(client_address_of(peer)) : key_hash(user);
-  return sender_id{static_cast<std::uint32_t>(hash) | 1};  // Never sender_id::program.
+  return sender_id{static_cast<std::uint32_t>(hash) | 1};  // Never one of the named values.
 }
 
 /// Labels are never freed, because threads that outlive the service may still log a label. The
@@ -99,10 +99,10 @@ const char* intern_handler_label(const std::string& label) {
   return labels.insert(label).first->c_str();
 }
 
-void work_subject::set_key(std::string_view key) {
-  key.copy(key_start.data(), key_start.size());
+void work_subject::show_key(std::string_view text) {
+  text.copy(key_start.data(), key_start.size());
   // One more than the array's size marks a key that was cut.
-  key_size = static_cast<std::uint8_t>(std::min(key.size(), key_start.size() + 1));
+  key_size = static_cast<std::uint8_t>(std::min(text.size(), key_start.size() + 1));
 }
 
 std::string work_subject::shown_key() const {
@@ -112,20 +112,20 @@ std::string work_subject::shown_key() const {
 
 running_work running_work::of_request(const char* handler, std::string_view key, sender_id sender,
                                       capnp::AnyPointer::Reader body) {
-  const auto id = key.empty() ? hash_content(body) : key_hash(key);
-  running_work work{handler, {id, sender, work_subject::category::request}};
-  work.subject.set_key(key);
+  const auto hash = key.empty() ? hash_content(body) : key_hash(key);
+  running_work work{handler, {.key = hash, .sender = sender}};
+  work.subject.show_key(key);
   return work;
 }
 
 running_work running_work::of_content(const char* handler, sender_id sender,
                                       capnp::AnyStruct::Reader body) {
-  return {handler, {hash_content(body), sender, work_subject::category::request}};
+  return {handler, {.key = hash_content(body), .sender = sender}};
 }
 
-running_work running_work::of_background(const char* handler, work_id id, std::string_view key) {
-  running_work work{handler, {.id = id, .kind = work_subject::category::background}};
-  work.subject.set_key(key);
+running_work running_work::of_item(const char* handler, std::string_view key, work_id item) {
+  running_work work{handler, {.key = key_hash(key), .item = item}};
+  work.subject.show_key(key);
   return work;
 }
 

@@ -11,12 +11,15 @@
 
 namespace understudy {
 
-/// Identifies one piece of background work in the whole cluster.
+/// Identifies one *item* of background work in the whole cluster: a message, a timer or an effect.
 using work_id = std::uint64_t;
 
-/// Identifies the sender of a request in the whole cluster: a user, or else an address.
+/// Identifies the caller of a request in the whole cluster: an end user, or else a user, or else an
+/// address.
 enum class sender_id : std::uint32_t {
-  program = 0,  ///< All of the program's own actors.
+  program = 0,  ///< Background work, and all that the program does on its own behalf.
+  /// The commit hook, and the merge functions that it needs. All replicas run them at one moment.
+  commits = 2,
 };
 
 /// Returns the address in `peer`, such as "10.0.0.1:50568", without the port. An IPv6 address
@@ -28,22 +31,18 @@ sender_id sender_id_of(std::string_view user, std::string_view peer);
 /// Returns a copy of `label` that is never freed. Equal labels share one copy. Thread-safe.
 const char* intern_handler_label(const std::string& label);
 
-/// What a handler is working on. Has no pointers, so a signal handler can write it to a file.
+/// What a handler is working on. Has no pointers, so a signal handler can copy it.
 struct work_subject {
-  enum class category : std::uint8_t {
-    none,        ///< No other node would repeat the work, so its crash is not counted.
-    request,     ///< `id` is a hash of the key.
-    background,  ///< A message, timer, effect or periodic task. `id` is its work_id.
-  };
-
-  /// Keeps the start of `key` for messages.
-  void set_key(std::string_view key);
-  /// Returns the key, which ends with "..." if it was cut.
+  /// Returns false for code that has no key, such as a periodic task.
+  bool has_key() const { return key != 0; }
+  /// Keeps the start of `text` for messages.
+  void show_key(std::string_view text);
+  /// Returns the text of the key, which ends with "..." if it was cut.
   std::string shown_key() const;
 
-  std::uint64_t id = 0;
+  std::uint64_t key = 0;  ///< The hash of the key.
+  work_id item = 0;       ///< 0 unless the work could become a dead letter.
   sender_id sender = sender_id::program;
-  category kind = category::none;
   std::uint8_t key_size = 0;  ///< Exceeds the size of `key_start` if the key was cut.
   std::array<char, 64> key_start = {};
 };
@@ -57,11 +56,21 @@ struct running_work {
   /// Like of_request() without a key, for a body that the caller has opened already.
   static running_work of_content(const char* handler, sender_id sender,
                                  capnp::AnyStruct::Reader body);
-  static running_work of_background(const char* handler, work_id id, std::string_view key = {});
+  /// Returns the work of a message, timer or effect of the entity `key`.
+  static running_work of_item(const char* handler, std::string_view key, work_id item);
+  /// Returns the work of code that has no key, and so is parked as a whole.
+  static running_work without_key(const char* handler) { return {handler}; }
 
   /// The label, such as "Bid to auction of house", which must never be freed. Null for no handler.
   const char* handler = nullptr;
   work_subject subject = {};
+  /// True for code that runs on behalf of the enclosing handler, as a merge function does for a
+  /// read. Its time counts toward that handler's, so that an endless loop of reads is still a hang.
+  bool is_subroutine = false;
 };
+
+/// Stands for all that ordinary CAF actors do outside the requests of the cluster. CAF does not
+/// tell which actor a thread is running, so they share one name.
+inline constexpr running_work work_of_caf_actors{"ordinary CAF actors"};
 
 }  // namespace understudy

@@ -52,6 +52,12 @@ class scan_budget {
   /// Returns true if no steps are left.
   bool is_exhausted() const { return remaining_ == 0; }
 
+  /// @internal Lets the scan show the newest version of a record in place of running the
+  ///   application's merge function. For a scan that needs only the keys of such records.
+  void skip_merges() { skips_merges_ = true; }
+  /// @internal Returns true after skip_merges().
+  bool skips_merges() const { return skips_merges_; }
+
   /// @internal Returns the key after which a scan from `cursor` continues, or an empty string if
   /// the
   ///   scan starts with the whole slot. Clears the bookmark.
@@ -70,6 +76,7 @@ class scan_budget {
  private:
   std::size_t remaining_;
   slot_bookmark* bookmark_ = nullptr;
+  bool skips_merges_ = false;
 };
 
 /// Visits one record of a scan. The views are valid only during the call.

@@ -289,7 +289,7 @@ class operator_step {
     const bool needs_handler =
         part == section::timer || part == section::message || part == section::aside;
     const bool may_wait = needs_handler && work.getReceiver().getService().cStr() == owner_.name();
-    std::string reason = may_wait ? dispatcher_.reason_to_wait(/*work=*/0, work).value_or("") : "";
+    std::string reason = may_wait ? dispatcher_.reason_to_wait(work).value_or("") : "";
     if (part == section::aside)
       reason = "set aside: " + (reason.empty() ? "follows the entity's earlier messages" : reason);
 

@@ -222,7 +222,9 @@ void work_index::continue_scan(std::uint32_t partition, const record_scanner& sc
 
   // Updating a channel reads other records, so that waits until the scan of this chunk has ended.
   std::vector<std::pair<std::string, std::string>> found;
+  // One record whose merge function fails or is parked must not stop the work of all others.
   scan_budget budget;
+  budget.skip_merges();
   const auto next = scan(*cursor, budget, [&](std::string_view key, std::string_view value) {
     const auto hidden = hidden_key::parse(key);
     if (hidden && (hidden->section == section::tail || hidden->section == section::head))

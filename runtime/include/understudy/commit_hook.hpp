@@ -5,7 +5,8 @@
 ///
 /// A replica reports a reset when it starts, and then each change once, in the order in which the
 /// replica applies the changes. A replica reports another reset instead of individual changes when
-/// it installs a snapshot, and when a request erases all records. The last event of
+/// it installs a snapshot, when a request erases all records, and after the hook has been parked
+/// because it crashed a node (docs/reference/crashes.md). The last event of
 /// a replica that moves to another node is a reset with `is_deleted`.
 ///
 /// With leader-follower replication, a replica applies a change after a majority has stored the

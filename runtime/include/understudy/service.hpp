@@ -247,8 +247,6 @@ class service {
   service& declare_keys(KeysOf keys_of) {
     if (requests_.empty() || requests_.back().id != capnp::typeId<Request>())
       throw std::logic_error{"declare_keys() must follow on() for the same request type"};
-    requests_.back().keys_label =
-        intern_label("keys of " + std::string{requests_.back().request.getShortDisplayName()});
     requests_.back().keys_of = [keys_of](capnp::AnyPointer::Reader request) {
       return keys_of(request.getAs<Request>());
     };
@@ -329,7 +327,7 @@ class service {
              });
              return has_more;
            },
-           intern_label("periodic task")});
+           next_task_label()});
     }
     return *this;
   }
@@ -355,8 +353,9 @@ class service {
     std::function<std::string(capnp::AnyPointer::Reader)> audited_action = {};
     /// See service::classify(). May be null.
     std::function<request_class(capnp::AnyPointer::Reader)> class_of = {};
-    /// Like `label`, for the function `keys_of`.
-    const char* keys_label = "";
+    /// Like `label`, for the functions `keys_of`, `class_of` and `audited_action`. Null for a
+    /// request type of the framework.
+    const char* keys_label = nullptr;
   };
   /// A task that was registered with service::every().
   struct periodic_task {
@@ -439,10 +438,13 @@ class service {
          [run](record_view& view, capnp::AnyPointer::Reader request, capnp::MessageBuilder& reply) {
            run(view, request.getAs<Request>(), reply.initRoot<Reply>());
          }});
-    requests_.back().label = intern_label(requests_.back().request.getShortDisplayName().cStr());
+    const std::string name = requests_.back().request.getShortDisplayName();
+    requests_.back().label = intern_label(name);
+    requests_.back().keys_label = intern_label("keys of " + name);
     return *this;
   }
   const char* intern_label(const std::string& subject) const;
+  const char* next_task_label() const;
 
   std::string name_;
   std::vector<request_type> requests_;

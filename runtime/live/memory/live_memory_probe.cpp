@@ -9,6 +9,8 @@
 #include <cstdlib>
 #include <cstring>
 #include <fcntl.h>
+#include <fstream>
+#include <sstream>
 #include <unistd.h>
 #include <utility>
 
@@ -19,6 +21,57 @@ namespace {
 std::uint64_t pages_to_bytes(std::uint64_t pages) {
   return pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
 }
+
+/// Returns the first line of the file `path`, or an empty string.
+std::string first_line_of(const std::string& path) {
+  std::ifstream file{path};
+  std::string line;
+  std::getline(file, line);
+  return line;
+}
+
+/// Returns how much memory one page fault of an ordinary allocation can make resident.
+std::uint64_t page_fault_bytes_max() {
+  const std::string settings = "/sys/kernel/mm/transparent_hugepage/";
+  // The allocator asks for huge pages, so the setting "madvise" allows them too.
+  const auto mode = first_line_of(settings + "enabled");
+  if (mode.empty() || mode.find("[never]") != std::string::npos) return pages_to_bytes(1);
+  return std::strtoull(first_line_of(settings + "hpage_pmd_size").c_str(), nullptr, 10);
+}
+
+/// Returns the minor page faults of one thread of this process, or 0 if /proc is not mounted.
+std::uint64_t minor_faults_of(pid_t thread) {
+  const auto line = first_line_of("/proc/self/task/" + std::to_string(thread) + "/stat");
+  // See proc_pid_stat(5). The name of the thread ends with ')', and may contain spaces.
+  std::istringstream fields{line.substr(line.rfind(')') + 1)};
+  constexpr int fields_before_minor_faults = 7;
+  std::string skipped;
+  for (int i = 0; i < fields_before_minor_faults; ++i) fields >> skipped;
+  std::uint64_t faults = 0;
+  fields >> faults;
+  return faults;
+}
+
+/// Reads the sizes of this process in bytes. They are 0 if /proc is not mounted.
+class process_statm {
+ public:
+  struct sizes {
+    std::uint64_t resident = 0;
+    std::uint64_t of_files = 0;  ///< The part of `resident` that the kernel can drop.
+  };
+
+  sizes read() const {
+    char text[128] = {};
+    if (::pread(file_.get(), text, sizeof text - 1, 0) <= 0) return {};
+    char* next = std::strchr(text, ' ');  // Skip the virtual size.
+    if (next == nullptr) return {};
+    const auto resident = pages_to_bytes(std::strtoull(next, &next, 10));
+    return {resident, pages_to_bytes(std::strtoull(next, nullptr, 10))};
+  }
+
+ private:
+  const owned_socket file_{::open("/proc/self/statm", O_RDONLY | O_CLOEXEC)};
+};
 
 /// Measures the resident size of a process that runs only nodes.
 class live_memory_probe final : public memory_probe {
@@ -62,17 +115,11 @@ class live_memory_probe final : public memory_probe {
   void release_free_memory() override { trim_idle_thread(); }
 
  private:
-  /// Reads the second number of /proc/self/statm. Returns 0 if /proc is not mounted.
-  std::uint64_t resident_bytes() const {
-    char text[128] = {};
-    if (::pread(statm_.get(), text, sizeof text - 1, 0) <= 0) return 0;
-    const auto* second = std::strchr(text, ' ');
-    return second == nullptr ? 0 : pages_to_bytes(std::strtoull(second, nullptr, 10));
-  }
+  std::uint64_t resident_bytes() const { return statm_.read().resident; }
 
   const std::uint64_t limit_;
   const std::size_t nodes_;
-  const owned_socket statm_{::open("/proc/self/statm", O_RDONLY | O_CLOEXEC)};
+  const process_statm statm_;
   const std::uint64_t resident_at_start_ = resident_bytes();
   std::uint64_t records_peak_ = 0;
   std::uint64_t last_resident_ = 0;
@@ -101,6 +148,17 @@ class record_memory_probe final : public memory_probe {
 
 std::shared_ptr<memory_probe> make_record_memory_probe(std::uint64_t limit) {
   return std::make_shared<record_memory_probe>(limit);
+}
+
+memory_gauge make_memory_gauge(std::uint64_t limit) {
+  const auto read = [statm = std::make_shared<process_statm>()] {
+    const auto sizes = statm->read();
+    return sizes.resident - std::min(sizes.resident, sizes.of_files);
+  };
+  const auto read_touched = [bytes_per_fault = page_fault_bytes_max()](pid_t thread) {
+    return minor_faults_of(thread) * bytes_per_fault;
+  };
+  return {std::min(available_memory(), 2 * limit), read, read_touched};
 }
 
 std::uint64_t available_memory() {

@@ -5,6 +5,7 @@
 /// records too. The probe therefore estimates the memory that new records can reuse: the records
 /// may grow back to their earlier peak for as long as the process still holds that memory.
 
+#include "runtime/live/memory/runaway_rules.hpp"
 #include "runtime/ports/memory_probe.hpp"
 
 #include <cstddef>
@@ -30,5 +31,9 @@ std::shared_ptr<memory_probe> make_live_memory_probe(std::uint64_t limit,
 /// Returns a probe for a node that shares its process with another program. The resident size says
 /// nothing about such a node, so the probe counts the records and a fixed size for the rest.
 std::shared_ptr<memory_probe> make_record_memory_probe(std::uint64_t limit);
+
+/// Returns the gauge of a process whose nodes may take `limit` bytes together. The ceiling is
+/// available_memory(), but at most twice the limit, because other processes need the machine too.
+memory_gauge make_memory_gauge(std::uint64_t limit);
 
 }  // namespace understudy

@@ -1,14 +1,15 @@
 #include "runtime/live/posix/live_crash_recorder.hpp"
 
+#include "runtime/live/posix/stack_trace.hpp"
 #include "runtime/live/posix/stall_detector.hpp"
 #include "runtime/node/crashes/work_scope.hpp"
 
 #include <csignal>
 #include <cstdlib>
-#include <cstring>
 #include <fcntl.h>
 #include <poll.h>
 #include <unistd.h>
+#include <utility>
 
 namespace understudy {
 
@@ -17,6 +18,11 @@ namespace {
 /// Leaves time for several announcements. Only the confirmations need a round trip, so a distant
 /// peer learns of the crash all the same.
 constexpr auto announcement_time_max = 5 * stall_detector::check_interval;
+
+/// The time for the log of a crash, both without progress and in CPU time. The standard error
+/// stream may be blocked, and the printer of the stack may wait for a lock that the crashed code
+/// holds.
+constexpr unsigned crash_log_seconds_max = 3;
 
 struct fatal_signal {
   int number;
@@ -33,31 +39,117 @@ std::array<struct fatal_signal, 5> fatal_signals{{{SIGABRT, crash_cause::ABORT},
 /// Is 0 during the exit, when the threads of effects may fault on destroyed objects.
 std::atomic<pid_t> recording_process{0};
 
-/// Records the running handler of this thread, if any, as the cause of the crash. Uses only
-/// async-signal-safe functions.
-void blame_this_thread(crash_cause cause) {
-  const auto* current = work_of_this_thread();
-  if (current == nullptr || current->work.handler == nullptr) return;
-  if (recording_process != ::getpid()) return;
+/// The recorder for the threads of CAF's scheduler, which all nodes of the process share.
+std::atomic<crash_recorder*> recorder_of_caf_workers{nullptr};
+constinit thread_local bool is_caf_worker = false;
 
-  current->recorder.record(current->work, cause);
-  current->recorder.await_peers();
+/// Records the running handler of this thread as the cause of the crash, and returns its label.
+/// Returns null if the thread runs no code of the application. Async-signal-safe.
+const char* blame_this_thread(crash_cause cause) {
+  const running_work* work = nullptr;
+  crash_recorder* recorder = nullptr;
+  if (const auto* current = work_of_this_thread()) {
+    work = &current->work;
+    recorder = &current->recorder;
+  } else if (is_caf_worker) {
+    work = &work_of_caf_actors;
+    recorder = recorder_of_caf_workers;
+  }
+  if (recorder == nullptr || work->handler == nullptr) return nullptr;
 
-  // Comes last, because the standard error stream may be blocked.
-  for (const char* text : {"the process is crashing in the handler: ", current->work.handler, "\n"})
-    if (::write(STDERR_FILENO, text, std::strlen(text)) < 0) break;
+  recorder->record(*work, cause);
+  recorder->await_peers();
+  return work->handler;
 }
 
-void on_fatal_signal(int number, siginfo_t* info, void*) {
+/// The CPU time of the thread that logs a crash, in milliseconds.
+struct crash_log_progress {
+  std::int64_t read() const {
+    timespec time{};
+    ::clock_gettime(clock, &time);
+    return time.tv_sec * 1000 + time.tv_nsec / 1'000'000;
+  }
+
+  clockid_t clock = {};
+  std::int64_t at_start = 0;
+  std::int64_t at_last_alarm = 0;
+} log_progress;
+
+/// Ends the process, unless the log of its crash is only slow because the machine is busy.
+void on_crash_log_alarm(int) {
+  const auto used = log_progress.read();
+  // This handler itself takes far less than a millisecond.
+  const bool is_working = used > std::exchange(log_progress.at_last_alarm, used) + 1;
+  if (!is_working || used - log_progress.at_start > crash_log_seconds_max * 1000)
+    std::_Exit(128 + SIGABRT);
+  ::alarm(crash_log_seconds_max);
+}
+
+/// Ends the process if the calling thread exceeds crash_log_seconds_max.
+void limit_time_of_log() {
+  ::pthread_getcpuclockid(::pthread_self(), &log_progress.clock);
+  log_progress.at_start = log_progress.read();
+  log_progress.at_last_alarm = log_progress.at_start;
+
+  // A handler is needed, because process 1 of a container ignores the signals that have none.
+  std::signal(SIGALRM, on_crash_log_alarm);
+  sigset_t alarm_signal;
+  ::sigemptyset(&alarm_signal);
+  ::sigaddset(&alarm_signal, SIGALRM);
+  ::pthread_sigmask(SIG_UNBLOCK, &alarm_signal, nullptr);
+  ::alarm(crash_log_seconds_max);
+}
+
+/// Logs the node's last words, and then the stack, whose printer may crash too. `handler` may be
+/// null.
+void log_crash(const char* handler, crash_cause signal, const ucontext_t& interrupted) {
+  static std::atomic<pid_t> logging_thread{0};
+  if (pid_t first = 0; !logging_thread.compare_exchange_strong(first, ::gettid())) {
+    // Another thread must not end the process in the middle of the first one's log.
+    if (first != ::gettid()) ::poll(nullptr, 0, /*timeout=*/crash_log_seconds_max * 1000);
+    return;
+  }
+
+  limit_time_of_log();
+  if (handler != nullptr)
+    write_to_stderr({"the process is crashing in the handler: ", handler, "\n"});
+  write_to_stderr({"fatal signal ", describe_crash_cause(signal), ", with this stack:\n"});
+  print_stack_of_signal(interrupted);
+  ::alarm(0);  // A core dump or the report of a sanitizer may take long.
+}
+
+void on_fatal_signal(int number, siginfo_t* info, void* context) {
   const auto& received = *std::ranges::find(fatal_signals, number, &fatal_signal::number);
   const bool is_hardware_fault = info->si_code > 0;
-  // A signal from another process says nothing about the handler that it happens to interrupt.
-  if (is_hardware_fault || info->si_pid == ::getpid()) blame_this_thread(received.cause);
+  if (recording_process == ::getpid()) {
+    // A signal from another process says nothing about the handler that it happens to interrupt.
+    const bool is_own_fault = is_hardware_fault || info->si_pid == ::getpid();
+    log_crash(is_own_fault ? blame_this_thread(received.cause) : nullptr, received.cause,
+              *static_cast<const ucontext_t*>(context));
+  }
 
   // Pass the signal on, so that core dumps and sanitizers still work.
   ::sigaction(number, &received.previous, nullptr);
   // A hardware fault repeats when this handler returns, and then reaches the previous handler.
   if (!is_hardware_fault) ::raise(number);
+}
+
+/// Makes the thread's exit() a crash before it runs the destructors of static objects, which may
+/// wait for ever, for example to join a library's threads.
+struct exit_detector {
+  ~exit_detector() {
+    // A thread that ends normally has left its work, except for a CAF actor that was killed.
+    const bool may_be_in_exit = !is_caf_worker && recording_process == ::getpid();
+    if (may_be_in_exit && blame_this_thread(crash_cause::EXIT) != nullptr) std::abort();
+  }
+};
+
+/// Turns exit() in a handler into a crash. Its status might tell a supervisor such as systemd not
+/// to start the node again.
+void on_process_exit() {
+  if (recording_process == ::getpid() && blame_this_thread(crash_cause::EXIT) != nullptr)
+    std::abort();
+  recording_process = 0;
 }
 
 bool install_crash_handlers() {
@@ -66,20 +158,15 @@ bool install_crash_handlers() {
   action.sa_sigaction = on_fatal_signal;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;
   for (auto& each : fatal_signals) ::sigaction(each.number, &action, &each.previous);
-
-  // A handler that calls exit() ends the node just as a crash does.
-  const auto on_exit = [] {
-    blame_this_thread(crash_cause::EXIT);
-    recording_process = 0;
-  };
-  return std::atexit(on_exit) == 0;
+  return std::atexit(on_process_exit) == 0 && std::at_quick_exit(on_process_exit) == 0;
 }
 
 /// The stack on which a thread handles the SIGSEGV of a stack overflow.
 class signal_stack {
  public:
   signal_stack() {
-    constexpr std::size_t bytes = 64u << 10;
+    // The printer of the stack needs most of this. Pages that are never used take no memory.
+    constexpr std::size_t bytes = 256u << 10;
     // Keep a stack that the application or a sanitizer has installed.
     stack_t existing{};
     if (::sigaltstack(nullptr, &existing) != 0 || (existing.ss_flags & SS_DISABLE) == 0) return;
@@ -96,25 +183,51 @@ class signal_stack {
   std::unique_ptr<char[]> memory_;
 };
 
+void prepare_thread_for_crash() {
+  struct thread_guards {
+    signal_stack stack;
+    exit_detector exit;
+  };
+  thread_local const thread_guards guards;
+}
+
 }  // namespace
 
-void live_crash_recorder::watch_this_thread() {
+live_crash_recorder::live_crash_recorder(node_id node, std::uint64_t incarnation, std::string path,
+                                         bool handles_signals)
+    : entry_{.node = node, .incarnation = incarnation},
+      path_(std::move(path)),
+      handles_signals_(handles_signals) {
   if (!handles_signals_) return;
-  // The handlers are installed once for the process, and the stack once for each thread.
   [[maybe_unused]] static const bool is_installed = install_crash_handlers();
-  thread_local const signal_stack stack;
+  recorder_of_caf_workers = this;
+}
+
+live_crash_recorder::~live_crash_recorder() {
+  crash_recorder* expected = this;
+  recorder_of_caf_workers.compare_exchange_strong(expected, nullptr);
+}
+
+void live_crash_recorder::watch_caf_worker() {
+  is_caf_worker = true;
+  prepare_thread_for_crash();
+}
+
+std::uint64_t live_crash_recorder::build() const {
+  return hash_of_build();
+}
+
+void live_crash_recorder::watch_this_thread() {
+  if (handles_signals_) prepare_thread_for_crash();
 }
 
 void live_crash_recorder::record(const running_work& work, crash_cause cause) {
-  if (work.subject.kind == work_subject::category::none) return;
-
   // Only the first crash is recorded, even if several threads crash at once.
   auto expected = phase::running;
   if (!phase_.compare_exchange_strong(expected, phase::recording)) return;
   entry_.wall_ms =
       std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds{1};
-  entry_.subject = work.subject;
-  std::string_view{work.handler}.copy(entry_.handler.data(), entry_.handler.size());
+  entry_.set_work(work.handler, work.subject);
   entry_.cause = cause;
   phase_ = phase::recorded;  // The announcement does not wait for the disk.
 

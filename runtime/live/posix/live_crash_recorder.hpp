@@ -1,6 +1,6 @@
 #pragma once
 /// Records the work of a thread that receives SIGABRT, SIGSEGV, SIGBUS, SIGFPE or SIGILL, or calls
-/// exit(). See runtime/node/crashes/crash_ledger.hpp.
+/// exit(), and logs its stack. See runtime/node/crashes/crash_ledger.hpp.
 ///
 /// A signal handler can neither build nor sign a message. It therefore only appends the crash to
 /// the file and leaves it here, where the thread of the busy heartbeats finds and announces it. The
@@ -20,16 +20,20 @@ class live_crash_recorder final : public crash_recorder {
   /// `path` names the file of crashes. Without `handles_signals`, the recorder installs no signal
   /// handlers, and so learns only of handlers that hang.
   live_crash_recorder(node_id node, std::uint64_t incarnation, std::string path,
-                      bool handles_signals)
-      : entry_{.node = node, .incarnation = incarnation},
-        path_(std::move(path)),
-        handles_signals_(handles_signals) {}
+                      bool handles_signals);
+  ~live_crash_recorder() override;
 
+  /// Makes a crash of the calling thread outside any scope count against work_of_caf_actors. Call
+  /// on each thread of CAF's scheduler.
+  static void watch_caf_worker();
+
+  std::uint64_t build() const override;
+  void set_release(release_id release) override { entry_.release = release; }
   void watch_this_thread() override;
   void record(const running_work& work, crash_cause cause) override;
   void await_peers() const override;
 
-  bool has_crashed() const { return phase_ != phase::running; }
+  bool has_crashed() const override { return phase_ != phase::running; }
   /// Returns the recorded crash until confirm() is called, and otherwise nullopt.
   std::optional<crash_record> unconfirmed_crash(const clock& time) const;
   /// Ends await_peers(), because all peers know of the crash.

@@ -5,7 +5,7 @@
 // The watchdog thread calls check() periodically, which looks for four things:
 // 1. A *pause*: the watchdog itself has not run for a long time, so the whole process was stopped.
 // 2. A *slow* handler, which has returned after running for long.
-// 3. An *endless* handler, which has exceeded its timeout. The node is then ended.
+// 3. An *endless* handler, which has exceeded its timeout or the memory. The node is then ended.
 // 4. A *stall*: the loop has not finished an iteration, because of one handler or many.
 
 #include "runtime/live/posix/stall_detector.hpp"
@@ -73,6 +73,12 @@ void stall_detector::set_current_handler(const running_work* work) {
   sequence_.store(sequence + 1, std::memory_order_relaxed);
   std::atomic_thread_fence(std::memory_order_release);
 
+  const bool enters_subroutine = work != nullptr && work->is_subroutine;
+  if (enters_subroutine || is_in_subroutine_.load(std::memory_order_relaxed))
+    is_in_subroutine_.store(enters_subroutine, std::memory_order_relaxed);
+  else
+    invocation_.store(sequence + 2, std::memory_order_relaxed);
+
   current_handler_.store(work != nullptr ? work->handler : nullptr, std::memory_order_relaxed);
   if (work != nullptr) {
     // Copy the subject word by word, because the watchdog may read it at the same time.
@@ -82,7 +88,10 @@ void stall_detector::set_current_handler(const running_work* work) {
       std::memcpy(&word, bytes + i * sizeof word, sizeof word);
       subject_[i].store(word, std::memory_order_relaxed);
     }
-    loop_thread_.store(::pthread_self(), std::memory_order_relaxed);
+    if (const auto self = ::pthread_self(); self != loop_thread_.load(std::memory_order_relaxed)) {
+      loop_thread_.store(self, std::memory_order_relaxed);
+      loop_thread_id_.store(::gettid(), std::memory_order_relaxed);
+    }
     is_loop_reading_disk_.store(&disk_wait_scope::flag_of_this_thread(), std::memory_order_release);
   }
 
@@ -100,6 +109,7 @@ milliseconds stall_detector::check(const node_context& node) {
   const auto now = node.ports.clock->now();
   check_process_pause(node, now);
   check_slow_handler(node, now);
+  check_memory(node);
   check_endless_handler(node);
 
   // The loop runs at least once for each heartbeat, so a gap of two heartbeats is a stall.
@@ -133,6 +143,8 @@ stall_detector::handler_sample stall_detector::sample_handler(time_point now) co
   for (;;) {
     const auto before = sequence_.load(std::memory_order_acquire);
     const auto* label = current_handler_.load(std::memory_order_relaxed);
+    const auto invocation = invocation_.load(std::memory_order_relaxed);
+    const bool is_subroutine = is_in_subroutine_.load(std::memory_order_relaxed);
     std::array<std::uint64_t, std::tuple_size_v<decltype(subject_)>> words{};
     for (std::size_t i = 0; i < words.size(); ++i)
       words[i] = subject_[i].load(std::memory_order_relaxed);
@@ -143,7 +155,8 @@ stall_detector::handler_sample stall_detector::sample_handler(time_point now) co
         before % 2 == 0 && sequence_.load(std::memory_order_relaxed) == before;
     if (is_consistent)
       return {.sequence = before,
-              .work = {label, std::bit_cast<work_subject>(words)},
+              .invocation = invocation,
+              .work = {label, std::bit_cast<work_subject>(words), is_subroutine},
               .first_seen = now,
               .last_seen = now,
               .cpu_time = label ? cpu_time_of(loop_thread_.load()) : duration{}};
@@ -154,7 +167,12 @@ void stall_detector::check_slow_handler(const node_context& node, time_point now
   const auto current = sample_handler(now);
 
   // If the same invocation is still running, extend its sample.
-  if (current.sequence == sample_.sequence) {
+  if (current.invocation == sample_.invocation) {
+    // A subroutine takes the blame only if one run of it has lasted from check to check.
+    if (!current.work.is_subroutine || current.sequence == sample_.sequence)
+      sample_.work = current.work;
+    sample_.sequence = current.sequence;
+
     // A read from a cache waits for no disk, so only the time without CPU use is excused.
     const auto computed = current.cpu_time - sample_.cpu_time;
     sample_.cpu_time = current.cpu_time;
@@ -188,6 +206,36 @@ void stall_detector::check_slow_handler(const node_context& node, time_point now
                           {handler, {"key", key}, took, {"count", count}});
 }
 
+void stall_detector::check_memory(const node_context& node) {
+  // After a crash, it is the printer of the stack that takes memory.
+  if (!memory_.read || node.ports.crash_recorder->has_crashed() || overdue_checks_) return;
+  memory_trend_.previous = std::exchange(memory_trend_.latest, memory_.read());
+  if (sample_.work.handler == nullptr) return;
+
+  // What the process has gained before a handler was first seen may be due to other work.
+  const auto touched = memory_.read_touched(loop_thread_id_.load());
+  if (sample_.length() == duration{}) {
+    memory_trend_.first = memory_trend_.latest;
+    touched_before_handler_ = touched;
+  }
+  memory_trend_.touched = touched - std::min(touched, touched_before_handler_);
+  if (!is_runaway(memory_trend_, memory_.ceiling)) return;
+
+  begin_abort(node, message::Crash::Cause::MEMORY,
+              fmt::format("keeps allocating, and the process has {} of at most {} MiB",
+                          memory_trend_.latest >> 20, memory_.ceiling >> 20));
+  // The signal cannot wait for further checks, because only it stops the handler.
+  overdue_checks_ = checks_until_signal - 1;
+}
+
+milliseconds stall_detector::time_until_next_check() const {
+  // A thread touches one or two gigabytes per second, and so could fill a small node between two
+  // ordinary checks.
+  const bool is_suspicious = memory_.read && sample_.work.handler != nullptr && !overdue_checks_ &&
+                             is_growing_fast(memory_trend_, memory_.ceiling);
+  return is_suspicious ? check_interval / 10 : check_interval;
+}
+
 void stall_detector::check_endless_handler(const node_context& node) {
   if (overdue_checks_) {
     continue_abort();
@@ -195,12 +243,17 @@ void stall_detector::check_endless_handler(const node_context& node) {
   }
   const auto timeout = node.timing.handler_timeout();
   if (sample_.work.handler == nullptr || sample_.charged() < timeout) return;
+  begin_abort(node, message::Crash::Cause::HANG,
+              fmt::format("has not returned within {} ms (see stall_timeout_ms)", timeout.count()));
+}
 
+/// Records the running handler as a crash. `what` says what the handler has done.
+void stall_detector::begin_abort(const node_context& node, message::Crash::Cause cause,
+                                 const std::string& what) {
   // The peers learn of a crash now, so the node ends even if the handler should still return.
   overdue_checks_ = 0;
-  node.ports.crash_recorder->record(sample_.work, message::Crash::Cause::HANG);
-  abort_cause_ = fmt::format("the handler {} has not returned within {} ms (see stall_timeout_ms)",
-                             sample_.work.handler, timeout.count());
+  node.ports.crash_recorder->record(sample_.work, cause);
+  abort_cause_ = fmt::format("the handler {} {}", sample_.work.handler, what);
   if (!on_stall_)
     node.ports.log->write(severity::event, node.name + " aborts, because " + abort_cause_);
 }
@@ -218,6 +271,8 @@ void stall_detector::continue_abort() {
     on_stall_(abort_cause_);
   else if (end_process_)
     end_process_();
+  else if (const auto helper = awaited_thread.load(); helper != pthread_t{})
+    ::pthread_kill(helper, SIGABRT);
   else
     ::pthread_kill(loop_thread_.load(), SIGABRT);
 }

@@ -13,10 +13,13 @@
 ///
 /// A C++ handler cannot be interrupted. Once one handler has been charged
 /// timing::handler_timeout(), the detector therefore records it as a crash, and sends SIGABRT to
-/// the event loop's thread, so that a core file shows where the handler was stuck. Time in which
+/// the handler's thread, so that the logged stack shows where it was stuck. Time in which
 /// the handler waits for the records on disk (disk_wait.hpp) does not count toward this. For an
 /// embedded node, the detector calls `on_stall` in place of the signal.
+///
+/// A handler that is about to use up the memory is aborted in the same way (runaway_rules.hpp).
 
+#include "runtime/live/memory/runaway_rules.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/ports/disk_wait.hpp"
 
@@ -38,8 +41,14 @@ class stall_detector {
 
   /// `end_process` replaces the signal, for tests. `on_stall` is set for an embedded node.
   explicit stall_detector(std::function<void()> end_process = {},
-                          std::function<void(const std::string&)> on_stall = {})
-      : end_process_(std::move(end_process)), on_stall_(std::move(on_stall)) {}
+                          std::function<void(const std::string&)> on_stall = {},
+                          memory_gauge memory = {})
+      : end_process_(std::move(end_process)),
+        on_stall_(std::move(on_stall)),
+        memory_(std::move(memory)) {}
+
+  /// While the event loop only waits for a handler that runs on another thread, names that thread.
+  static inline std::atomic<pthread_t> awaited_thread{};
 
   // Records that the event loop is making progress. Called on the event loop thread.
   void on_loop_iteration(time_point now) {
@@ -54,6 +63,9 @@ class stall_detector {
   // @returns the time since the last loop iteration, or 0 if the loop has run within two heartbeat
   //   intervals or has not started.
   std::chrono::milliseconds check(const node_context& node);
+  /// Returns `check_interval`, or less while a handler makes the memory grow. Only for the watchdog
+  /// thread.
+  std::chrono::milliseconds time_until_next_check() const;
   /// Returns the handler that has been blocking the event loop at the last check(), if any. Only
   /// for the watchdog thread.
   std::optional<blocking_handler> find_blocking_handler(const node_context& node) const;
@@ -62,6 +74,7 @@ class stall_detector {
   /// One observed invocation of a handler. `work.handler` is null if no handler was running.
   struct handler_sample {
     std::uint64_t sequence = 0;
+    std::uint64_t invocation = 0;
     running_work work;
     time_point first_seen;  ///< When the watchdog thread first observed this handler invocation.
     time_point last_seen;   ///< When the watchdog thread last observed this handler invocation.
@@ -74,24 +87,33 @@ class stall_detector {
   handler_sample sample_handler(time_point now) const;
   void check_process_pause(const node_context& node, time_point now);
   void check_slow_handler(const node_context& node, time_point now);
+  void check_memory(const node_context& node);
   void check_endless_handler(const node_context& node);
+  void begin_abort(const node_context& node, message::Crash::Cause cause, const std::string& what);
   void continue_abort();
   void report_stall(const node_context& node, std::chrono::milliseconds busy);
 
   std::atomic<time_point::rep> last_iteration_{0};
   /// A seqlock counter that is odd while `current_handler_` and `subject_` are being updated.
   std::atomic<std::uint64_t> sequence_{0};
+  /// Changes with `sequence_`, except when a subroutine begins or ends.
+  std::atomic<std::uint64_t> invocation_{0};
+  std::atomic<bool> is_in_subroutine_{false};
   std::atomic<const char*> current_handler_{nullptr};
   /// A copy of the work_subject, which the handler may free while the watchdog reads.
   std::array<std::atomic<std::uint64_t>, sizeof(work_subject) / sizeof(std::uint64_t)> subject_{};
   // The event loop's thread and its variables, which are valid while a handler runs.
   std::atomic<pthread_t> loop_thread_{};
+  std::atomic<pid_t> loop_thread_id_{};
   std::atomic<const std::atomic<bool>*> is_loop_reading_disk_{nullptr};
 
   // The remaining fields are used only by the watchdog thread.
   std::function<void()> end_process_;
   std::function<void(const std::string&)> on_stall_;
-  time_point checked_at_;  ///< The time of the previous check().
+  memory_gauge memory_;
+  memory_trend memory_trend_;
+  std::uint64_t touched_before_handler_ = 0;  ///< See memory_gauge::read_touched.
+  time_point checked_at_;                     ///< The time of the previous check().
   /// When the process last resumed after a pause of the whole process or machine.
   time_point resumed_at_;
   handler_sample sample_;

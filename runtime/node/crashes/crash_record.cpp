@@ -1,9 +1,10 @@
 #include "runtime/node/crashes/crash_record.hpp"
 
 #include "messages/text.hpp"
+#include "runtime/core/records/key_hash.hpp"
 
 #include <algorithm>
-#include <cstring>
+#include <cstddef>
 
 namespace understudy {
 
@@ -17,6 +18,31 @@ std::uint32_t age_ms_of(const crash_record& crash, time_point now) {
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(age_ms, 0, crash_age_ms_max));
 }
 
+/// The values of message::Work::kind.
+constexpr std::uint8_t id_is_key = 1;
+constexpr std::uint8_t id_is_item = 2;
+
+std::uint8_t kind_of_id(const work_subject& subject) {
+  return subject.item != 0 ? id_is_item : id_is_key;
+}
+
+std::uint64_t id_of(const work_subject& subject) {
+  return subject.item != 0 ? subject.item : subject.key;
+}
+
+/// Sets the key and the item of `subject`, which has its shown key already.
+void identify(work_subject& subject, std::uint8_t kind, std::uint64_t id,
+              std::uint64_t key_of_item) {
+  if (kind != id_is_item) {
+    subject.key = id;
+    return;
+  }
+  subject.item = id;
+  subject.key = key_of_item;
+  // An earlier version has recorded only the text of the key.
+  if (key_of_item == 0 && subject.key_size > 0) subject.key = key_hash(subject.shown_key());
+}
+
 }  // namespace
 
 const char* describe_crash_cause(crash_cause cause) {
@@ -28,6 +54,7 @@ const char* describe_crash_cause(crash_cause cause) {
     case crash_cause::ILLEGAL_INSTRUCTION: return "SIGILL";
     case crash_cause::EXIT: return "it called exit()";
     case crash_cause::HANG: return "it did not return";
+    case crash_cause::MEMORY: return "it used up the memory";
   }
   return "unknown cause";
 }
@@ -37,8 +64,9 @@ const char* describe_crash_cause(crash_cause cause) {
 void write_work(message::Work::Builder out, const std::string& handler,
                 const work_subject& subject) {
   out.setHandler(handler.substr(0, crash_label_bytes_max));
-  out.setKind(static_cast<std::uint8_t>(subject.kind));
-  out.setId(subject.id);
+  out.setKind(kind_of_id(subject));
+  out.setId(id_of(subject));
+  out.setKeyOfItem(subject.key);
   out.setSender(static_cast<std::uint32_t>(subject.sender));
   out.setKey(data_of(subject.shown_key()));
 }
@@ -48,9 +76,9 @@ std::string read_handler(message::Work::Reader work) {
 }
 
 work_subject read_subject(message::Work::Reader work) {
-  work_subject subject{work.getId(), sender_id{work.getSender()},
-                       work_subject::category{work.getKind()}};
-  subject.set_key(text_of(work.getKey()));
+  work_subject subject{.sender = sender_id{work.getSender()}};
+  subject.show_key(text_of(work.getKey()));
+  identify(subject, work.getKind(), work.getId(), work.getKeyOfItem());
   return subject;
 }
 
@@ -61,6 +89,7 @@ void write_crash(message::Crash::Builder out, const crash_record& crash, time_po
   out.setCause(crash.cause);
   out.setAgeMillis(age_ms_of(crash, now));
   out.setIsResumed(crash.is_resumed);
+  out.setRelease(static_cast<std::uint64_t>(crash.release));
 }
 
 crash_record read_crash(message::Crash::Reader crash, time_point now) {
@@ -70,12 +99,23 @@ crash_record read_crash(message::Crash::Reader crash, time_point now) {
           .subject = read_subject(crash.getWork()),
           .cause = crash.getCause(),
           .at = now - std::chrono::milliseconds{crash.getAgeMillis()},
-          .is_resumed = crash.getIsResumed()};
+          .is_resumed = crash.getIsResumed(),
+          .release = release_id{crash.getRelease()}};
 }
 
 // -- The file
 
+void crash_entry::set_work(std::string_view label, const work_subject& subject) {
+  label.copy(handler.data(), handler.size());
+  work = {id_of(subject), subject.sender, kind_of_id(subject), subject.key_size, subject.key_start};
+  key_of_item = subject.key;
+}
+
 crash_record crash_entry::to_record(const clock& time) const {
+  work_subject subject{
+      .sender = work.sender, .key_size = work.key_size, .key_start = work.key_start};
+  identify(subject, work.kind, work.id, key_of_item);
+
   // The file has the wall time of the crash, which is converted to an age. That time is clamped to
   // the past: if the clock has been set back by a day, the work must not stay parked for that day.
   const auto now_ms = time.wall_ms();
@@ -86,7 +126,8 @@ crash_record crash_entry::to_record(const clock& time) const {
           .subject = subject,
           .cause = cause,
           .at = time.now() - std::chrono::milliseconds{now_ms - crashed_ms},
-          .is_resumed = is_resumed != 0};
+          .is_resumed = is_resumed != 0,
+          .release = release};
 }
 
 std::string encode_crash_file(const std::vector<crash_record>& crashes, const clock& time) {
@@ -95,26 +136,31 @@ std::string encode_crash_file(const std::vector<crash_record>& crashes, const cl
     crash_entry entry{.node = crash.node,
                       .incarnation = crash.incarnation,
                       .wall_ms = time.wall_ms() - age_ms_of(crash, time.now()),
-                      .subject = crash.subject,
                       .cause = crash.cause,
-                      .is_resumed = crash.is_resumed};
-    crash.handler.copy(entry.handler.data(), entry.handler.size());
+                      .is_resumed = crash.is_resumed,
+                      .release = crash.release};
+    entry.set_work(crash.handler, crash.subject);
     bytes += entry.bytes();
   }
   return bytes;
 }
 
 std::vector<crash_record> decode_crash_file(std::string_view bytes, const clock& time) {
-  const std::string_view tag{crash_entry::current_format.data(),
-                             crash_entry::current_format.size()};
+  constexpr auto bytes_min = offsetof(crash_entry, extension);
+  const std::string_view tag{crash_entry::entry_tag.data(), crash_entry::entry_tag.size()};
+  const std::string_view extension_tag{crash_entry::extension_tag.data(),
+                                       crash_entry::extension_tag.size()};
   std::vector<crash_record> crashes;
   // A full disk may have cut an entry short, which shifts all later ones. Each entry starts with
   // the tag, so a search from the end of the file finds the complete entries.
-  while (bytes.size() >= sizeof(crash_entry)) {
-    const auto start = bytes.rfind(tag, bytes.size() - sizeof(crash_entry));
+  while (bytes.size() >= bytes_min) {
+    const auto start = bytes.rfind(tag, bytes.size() - bytes_min);
     if (start == bytes.npos) break;
+    const auto found = bytes.substr(start);
+    const bool has_extension =
+        found.size() >= sizeof(crash_entry) && found.substr(bytes_min).starts_with(extension_tag);
     crash_entry entry;
-    std::memcpy(&entry, bytes.data() + start, sizeof entry);
+    found.copy(reinterpret_cast<char*>(&entry), has_extension ? sizeof entry : bytes_min);
     crashes.push_back(entry.to_record(time));
     bytes = bytes.substr(0, start);
   }

@@ -7,6 +7,7 @@
 #include "messages/ids.hpp"
 #include "runtime/core/calls/running_work.hpp"
 #include "runtime/ports/clock.hpp"
+#include "runtime/ports/crash_recorder.hpp"
 
 #include <vector>
 
@@ -32,6 +33,7 @@ struct crash_record {
   crash_cause cause = {};
   time_point at = {};       ///< On this node's clock.
   bool is_resumed = false;  ///< True if an operator has said that the crash no longer counts.
+  release_id release = release_id::unknown;
 };
 
 void write_work(message::Work::Builder out, const std::string& handler,
@@ -42,20 +44,37 @@ void write_crash(message::Crash::Builder out, const crash_record& crash, time_po
 crash_record read_crash(message::Crash::Reader crash, time_point now);
 
 /// One entry of the file. A signal handler can fill and write it without allocating memory.
+///
+/// The entries of earlier versions end before `extension`. Those versions find an entry by its tag,
+/// and skip what follows it, so they can read this file after a rollback.
 struct crash_entry {
-  static constexpr std::array<char, 8> current_format{'c', 'r', 'a', 's', 'h', ' ', '2', '\n'};
+  static constexpr std::array<char, 8> entry_tag{'c', 'r', 'a', 's', 'h', ' ', '2', '\n'};
+  static constexpr std::array<char, 8> extension_tag{'r', 'e', 'l', 'e', 'a', 's', 'e', '\n'};
 
+  /// Sets the fields that describe the work. Async-signal-safe.
+  void set_work(std::string_view label, const work_subject& subject);
   crash_record to_record(const clock& time) const;
   std::string_view bytes() const { return {reinterpret_cast<const char*>(this), sizeof *this}; }
 
-  std::array<char, 8> format = current_format;
+  std::array<char, 8> tag = entry_tag;
   node_id node = {};
   std::uint64_t incarnation = 0;
   std::int64_t wall_ms = 0;
-  work_subject subject = {};
+  /// See message::Work.
+  struct {
+    std::uint64_t id = 0;
+    sender_id sender = {};
+    std::uint8_t kind = 0;
+    std::uint8_t key_size = 0;
+    std::array<char, 64> key_start = {};
+  } work = {};
   std::array<char, crash_label_bytes_max> handler = {};  ///< Padded with zeros.
   crash_cause cause = {};
   std::uint8_t is_resumed = 0;
+
+  alignas(std::uint64_t) std::array<char, 8> extension = extension_tag;
+  std::uint64_t key_of_item = 0;
+  release_id release = release_id::unknown;
 };
 
 std::string encode_crash_file(const std::vector<crash_record>& crashes, const clock& time);

@@ -1,49 +1,176 @@
 #include "runtime/node/crashes/pause_rules.hpp"
 
 #include <algorithm>
+#include <set>
 
 namespace understudy {
 
-bool request_pause::covers(const work_subject& request) const {
-  if (scope == pause_scope::everybody) return true;
-  if (scope == pause_scope::sender && request.sender == latest->subject.sender) return true;
-  return std::ranges::count(keys, request.id) > 0;
+namespace {
+
+/// The earlier pauses of a handler that are not forgotten at the time of its next crash.
+using pause_history = std::vector<crash_pause*>;
+
+/// From this many keys that keep crashing, their retries share one pause. See postpone_keys().
+constexpr std::size_t failing_keys_to_share_pause = 3;
+
+duration next_pause_length(const pause_history& history, time_point crashed_at) {
+  auto length = pause_length_min;
+  for (const auto* each : history)
+    length = std::max(length, crashed_at >= each->end() ? 2 * each->length : each->length);
+  return std::min(length, pause_length_max);
 }
 
-std::optional<request_pause> find_pause(std::span<const crash_record> crashes,
-                                        std::string_view handler, time_point now) {
-  const auto is_evidence = [label = handler.substr(0, crash_label_bytes_max)](const auto& crash) {
-    return crash.subject.kind == work_subject::category::request && !crash.is_resumed &&
-           crash.handler == label;
+/// Returns true if `next` is the third key that has crashed within one pause. One caller is parked
+/// after two, unless it has reached several nodes at once. The crashes that the next caller would
+/// cause are then too many.
+bool is_third_key_of_pause(const pause_history& history, const crash_pause& next) {
+  std::set<std::uint64_t> keys{next.crash.subject.key};
+  for (const auto* each : history)
+    if (next.crash.at < each->end() && !each->is_repeat) keys.insert(each->crash.subject.key);
+  return keys.size() >= 3;
+}
+
+pause_scope next_pause_scope(const pause_history& history, const crash_pause& next) {
+  const auto& subject = next.crash.subject;
+  if (!subject.has_key()) return pause_scope::handler;
+
+  // A first key may be chance, and a repeated one is no news. But the commits would end all nodes
+  // again with a second key, and lose little by waiting.
+  if (history.empty() || next.is_repeat)
+    return subject.sender == sender_id::commits ? pause_scope::caller : pause_scope::key;
+
+  // This is a further key. If parking another caller has not been enough, the handler is faulty.
+  const auto has_parked_other_caller = [&](const crash_pause* earlier) {
+    return earlier->scope >= pause_scope::caller && earlier->crash.subject.sender != subject.sender;
+  };
+  if (std::ranges::any_of(history, has_parked_other_caller)) return pause_scope::handler;
+  return is_third_key_of_pause(history, next) ? pause_scope::handler : pause_scope::caller;
+}
+
+/// Decides when the keys that have crashed are tried again.
+void postpone_keys(const pause_history& history, crash_pause& next) {
+  const auto postpone = [&](crash_pause& earlier) {
+    earlier.key_end = std::max(earlier.key_end, next.key_end);
   };
 
-  // Each crash starts the pause anew.
-  request_pause pause;
-  for (const auto& each : crashes)
-    if (is_evidence(each) && (pause.latest == nullptr || each.at > pause.latest->at))
-      pause.latest = &each;
-  if (pause.latest == nullptr || now >= pause.end()) return std::nullopt;
-
-  // The crashes that still counted at that moment decide how wide the pause is.
-  for (const auto& each : crashes) {
-    if (!is_evidence(each) || pause.latest->at - each.at >= crash_evidence_length) continue;
-    pause.keys.push_back(each.subject.id);
-    if (each.subject.sender != pause.latest->subject.sender)
-      pause.scope = pause_scope::everybody;
-    else if (&each != pause.latest)
-      pause.scope = std::max(pause.scope, pause_scope::sender);
+  // These keys outlast a wider pause, so that the other keys are tried first. Otherwise two bad
+  // items would crash the first attempt after each pause, and the good ones would never run.
+  if (next.scope > pause_scope::key && next.crash.subject.has_key()) {
+    next.key_end += next.length / 2;
+    for (auto* each : history) {
+      const bool is_covered = next.scope == pause_scope::handler ||
+                              each->crash.subject.sender == next.crash.subject.sender;
+      if (is_covered && next.crash.at < each->key_end) postpone(*each);
+    }
   }
-  return pause;
+
+  // With a pause of its own, each key that clients keep sending would end four nodes per hour. Many
+  // such keys therefore wait together, and one retry stands for all of them.
+  if (!next.is_repeat) return;
+  std::set<std::uint64_t> failing_keys{next.crash.subject.key};
+  for (const auto* each : history)
+    if (each->is_repeat) failing_keys.insert(each->crash.subject.key);
+  if (failing_keys.size() < failing_keys_to_share_pause) return;
+  for (auto* each : history)
+    if (each->is_repeat) postpone(*each);
 }
 
-const char* describe_scope(const request_pause& pause) {
-  const bool has_key = pause.latest->subject.key_size > 0;
-  switch (pause.scope) {
-    case pause_scope::key: return has_key ? "for that key" : "for identical requests";
-    case pause_scope::sender: return "for one caller, and for the keys of its crashes";
-    case pause_scope::everybody: break;
+crash_pause pause_after(const crash_record& crash, const pause_history& history) {
+  const auto has_same_key = [&](const crash_pause* earlier) {
+    return earlier->crash.subject.key == crash.subject.key;
+  };
+  crash_pause next{.crash = crash, .is_evidence = true, .key_end = {}};
+  next.is_repeat = crash.subject.has_key() && std::ranges::any_of(history, has_same_key);
+  next.scope = next_pause_scope(history, next);
+  next.length = next_pause_length(history, crash.at);
+  next.key_end = next.end();
+  postpone_keys(history, next);
+  return next;
+}
+
+/// Returns the pause of a crash that says nothing about this release. Its key is still parked for a
+/// moment, because the client's retry would otherwise end one node of each release.
+crash_pause pause_without_evidence(const crash_record& crash) {
+  const bool parks_key = !crash.is_resumed && crash.subject.has_key();
+  return {.crash = crash,
+          .scope = parks_key ? pause_scope::key : pause_scope::nothing,
+          .key_end = crash.at + pause_length_min};
+}
+
+}  // namespace
+
+std::vector<crash_pause> derive_pauses(std::span<const crash_record> crashes, release_id own) {
+  std::vector<crash_pause> pauses;
+  for (const auto& crash : crashes) {
+    if (crash.is_resumed || crash.release != own || own == release_id::unknown) {
+      pauses.push_back(pause_without_evidence(crash));
+      continue;
+    }
+    pause_history history;
+    for (auto& each : pauses)
+      if (each.is_evidence && each.crash.handler == crash.handler && !each.is_forgotten(crash.at))
+        history.push_back(&each);
+    pauses.push_back(pause_after(crash, history));
   }
-  return "for all callers";
+  return pauses;
+}
+
+duration retry_turn::delay_after(const crash_pause& pause) const {
+  if (!pause.is_evidence) return {};
+  return pause.length / 6 * static_cast<int>(position) / static_cast<int>(node_count);
+}
+
+std::optional<active_pause> state_of(const crash_pause& pause, time_point now, retry_turn turn) {
+  if (pause.scope == pause_scope::nothing) return std::nullopt;
+  const auto delay = turn.delay_after(pause);
+  if (pause.scope > pause_scope::key && now < pause.end() + delay)
+    return active_pause{&pause, pause.scope, pause.end() + delay};
+  if (now < pause.key_end + delay)
+    return active_pause{&pause, pause_scope::key, pause.key_end + delay};
+  return std::nullopt;
+}
+
+std::optional<active_pause> find_pause(std::span<const crash_pause> pauses,
+                                       const running_work& work, time_point now, retry_turn turn,
+                                       queue_position position) {
+  std::optional<active_pause> longest;
+  const auto consider = [&](const active_pause& found) {
+    if (now < found.until && (!longest || found.until >= longest->until)) longest = found;
+  };
+  for (const auto& each : pauses) {
+    const auto state = state_of(each, now, turn);
+    if (!state || !is_crash_of(each.crash, work.handler)) continue;
+    const auto& crashed = each.crash.subject;
+
+    const bool parks_caller =
+        state->scope == pause_scope::caller && crashed.sender == work.subject.sender;
+    if (state->scope == pause_scope::handler || parks_caller) consider(*state);
+
+    if (!crashed.has_key() || crashed.key != work.subject.key) continue;
+    const bool is_urgent =
+        position == queue_position::holds_up_others && crashed.item == work.subject.item;
+    const auto until =
+        is_urgent ? each.crash.at + second_attempt_delay : each.key_end + turn.delay_after(each);
+    consider({&each, state->scope, until});
+  }
+  return longest;
+}
+
+bool is_crash_of(const crash_record& crash, std::string_view handler) {
+  return crash.handler == handler.substr(0, crash_label_bytes_max);
+}
+
+const char* describe_scope(const active_pause& pause) {
+  const auto& crashed = pause.cause->crash.subject;
+  if (!crashed.has_key()) return "as a whole";
+  if (pause.scope == pause_scope::handler) return "for all callers";
+  if (pause.scope == pause_scope::key)
+    return crashed.key_size > 0 ? "for that key" : "for identical requests";
+  if (crashed.sender == sender_id::commits)
+    return "for the commit hook, and for the keys of its crashes";
+  return crashed.sender == sender_id::program
+             ? "for background work, and for the keys of its crashes"
+             : "for one caller, and for the keys of its crashes";
 }
 
 }  // namespace understudy

@@ -12,7 +12,16 @@ thread_local const unscoped_work* latest_unscoped_work = nullptr;
 
 /// Keeps `latest_unscoped_work` valid.
 struct unscoped_work_owner {
-  ~unscoped_work_owner() { latest_unscoped_work = nullptr; }
+  ~unscoped_work_owner() {
+    // exit() destroys the thread's variables first, and must still find the work that has called
+    // it.
+    if (owned->is_running())
+      kept_for_exit = new auto(owned);
+    else
+      latest_unscoped_work = nullptr;
+  }
+
+  static inline std::atomic<const void*> kept_for_exit;
   std::shared_ptr<const unscoped_work> owned;
 };
 

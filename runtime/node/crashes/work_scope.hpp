@@ -6,7 +6,6 @@
 
 #include <atomic>
 #include <memory>
-#include <optional>
 
 namespace understudy {
 
@@ -53,18 +52,6 @@ class handler_scope {
   const work_scope scope_;
 };
 
-/// Returns a function that runs `callback` on the event loop of `node` as a part of the current
-/// request, if there is one. A crash thus counts against the request even after its handler has
-/// returned.
-template <class Callback>
-auto continue_current_work(const ports& node, Callback callback) {
-  return [&node, work = current_work(), callback = std::move(callback)](auto&&... results) mutable {
-    std::optional<handler_scope> scope;
-    if (work.subject.kind == work_subject::category::request) scope.emplace(node, work);
-    callback(std::forward<decltype(results)>(results)...);
-  };
-}
-
 /// Takes the place of a work_scope if the code runs between two callbacks, and not within a
 /// function of ours, as the handler of an ordinary CAF actor does.
 class unscoped_work : public std::enable_shared_from_this<unscoped_work> {
@@ -76,6 +63,7 @@ class unscoped_work : public std::enable_shared_from_this<unscoped_work> {
   void begin();
   /// Ends the blame. May be called on any thread.
   void end() { is_running_ = false; }
+  bool is_running() const { return is_running_; }
 
  private:
   friend const thread_work* work_of_this_thread();

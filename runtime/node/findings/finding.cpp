@@ -23,6 +23,7 @@ constexpr finding_kind finding_table[] = {
     {finding_code::restoring, "restoring", unavailable},
     {finding_code::recovery_unfinished, "recovery_unfinished", unavailable},
     {finding_code::only_copy_lost, "only_copy_lost", unavailable},
+    {finding_code::handler_parked, "handler_parked", degraded},
     {finding_code::quorum_lost, "quorum_lost", unavailable},
     {finding_code::no_quorum, "no_quorum", unavailable},
     {finding_code::no_lease_quorum, "no_lease_quorum", unavailable},
@@ -40,7 +41,7 @@ constexpr finding_kind finding_table[] = {
 
     // Handlers.
     {finding_code::node_blocked, "node_blocked", degraded},
-    {finding_code::handler_parked, "handler_parked", degraded},
+    {finding_code::actor_stuck, "actor_stuck", degraded},
 
     // Nodes.
     {finding_code::foreign_node, "foreign_node", degraded},
@@ -84,7 +85,6 @@ constexpr finding_kind finding_table[] = {
     {finding_code::certificate, "certificate", degraded},
     {finding_code::restart_needed, "restart_needed", degraded},
     {finding_code::messages_blocked, "messages_blocked", degraded},
-    {finding_code::task_parked, "task_parked", degraded},
     {finding_code::metadata_unavailable, "metadata_unavailable", degraded},
     {finding_code::services_not_added, "services_not_added", degraded},
     {finding_code::no_room, "no_room", degraded},

@@ -14,6 +14,7 @@ enum class finding_code : unsigned char {
   restoring,
   recovery_unfinished,
   only_copy_lost,
+  handler_parked,  // No outage itself, but the cause of any that follows from its crashes.
   quorum_lost,
   no_quorum,
   no_lease_quorum,
@@ -31,7 +32,7 @@ enum class finding_code : unsigned char {
 
   // Handlers.
   node_blocked,
-  handler_parked,
+  actor_stuck,
 
   // Nodes.
   foreign_node,
@@ -75,7 +76,6 @@ enum class finding_code : unsigned char {
   certificate,
   restart_needed,
   messages_blocked,
-  task_parked,
   metadata_unavailable,
   services_not_added,
   no_room,

@@ -96,6 +96,9 @@ std::optional<finding> rebuild_finding(finding_code code, const std::vector<std:
     case finding_code::handler_parked:
       return findings::handler_parked(nodes, {value.text(0), value.text(1)}, value.text(2),
                                       value.text(3));
+    case finding_code::actor_stuck:
+      return findings::actor_stuck(nodes, value.text(0), findings::stuck_part{value.number<int>(1)},
+                                   value.millis(2));
     case finding_code::foreign_node:
       return findings::foreign_node(nodes, value.text(0), value.text(1));
     case finding_code::awaits_cluster: return findings::awaits_cluster(nodes, value.flag(0));
@@ -130,7 +133,6 @@ std::optional<finding> rebuild_finding(finding_code code, const std::vector<std:
       return findings::restart_needed(nodes, value.text(0), value.number<std::size_t>(1));
     case finding_code::messages_blocked:
       return findings::messages_blocked(nodes, value.text(0), value.text(1));
-    case finding_code::task_parked: return findings::task_parked(nodes, value.text(0));
     case finding_code::services_not_added:
       return findings::services_not_added(nodes, value.text(1), value.text(0), value.text(2));
     case finding_code::no_room: return findings::no_room(value.text(0), value.text(1));

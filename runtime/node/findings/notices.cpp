@@ -189,13 +189,31 @@ finding handler_parked(const node_names& nodes, const handler_run& run,
   const auto reason =
       fmt::format("the handler {} has crashed node {}{} ({}), and is parked {}", run.handler,
                   join_names(nodes), with_key(run), crash_cause, scope);
-  const auto* next_step =
-      "fix the handler; the pause ends a minute after the crash, or with dead-letters resume";
+  const auto next_step = fmt::format(
+      "the log of {} has the stack; deploying the fix ends the pause, and so does dead-letters "
+      "resume",
+      join_names(nodes));
   return {finding_code::handler_parked,
           nodes,
           reason,
           next_step,
           {run.handler, run.key, crash_cause, scope}};
+}
+
+finding actor_stuck(const node_names& nodes, const std::string& actor, stuck_part part,
+                    milliseconds length) {
+  const auto* cause = part == stuck_part::jobs ? "none of its jobs has returned"
+                                               : "the handler of its CAF actor has not returned";
+  const auto reason = fmt::format("requests wait for {} on {}, because {} within {} ms", actor,
+                                  join_names(nodes), cause, length.count());
+  const auto next_step =
+      fmt::format("give the code's outside calls a timeout; if it never returns, restart {}",
+                  join_names(nodes));
+  return {finding_code::actor_stuck,
+          nodes,
+          reason,
+          next_step,
+          {actor, std::to_string(static_cast<int>(part)), std::to_string(length.count())}};
 }
 
 finding actor_failing(const node_names& nodes, const std::string& actor, const std::string& error) {

@@ -21,6 +21,9 @@ struct handler_run {
   std::string key;  ///< The escaped key of the request, or empty.
 };
 
+/// The code of an actor that hangs beside the event loop.
+enum class stuck_part { jobs, caf_handler };
+
 /// A link whose round trip is too long for the election timeout.
 struct long_link {
   std::string peer;
@@ -56,6 +59,8 @@ finding leader_blocked(const node_names& nodes, const handler_run& run, millisec
 /// `scope` says which requests are parked, and follows the words "is parked".
 finding handler_parked(const node_names& nodes, const handler_run& run,
                        const std::string& crash_cause, const std::string& scope);
+finding actor_stuck(const node_names& nodes, const std::string& actor, stuck_part part,
+                    milliseconds length);
 finding actor_failing(const node_names& nodes, const std::string& actor, const std::string& error);
 finding singleton_failed(const node_names& nodes, const std::string& singleton,
                          const std::string& error);

@@ -191,7 +191,10 @@ result<merge_plan> plan_kind(const record_kinds::kind& kind,
                              const std::vector<record_kinds::kind>& all) {
   auto plan = merge_plan::from_schema(kind.type);
   if (!plan) return plan;
-  plan->custom_merge = kind.merge;
+  if (kind.merge)
+    plan->custom_merge = [merge = kind.merge](std::string_view, const auto& versions) {
+      return merge(versions);
+    };
   if (plan->custom_merge && (plan->uses_cells || plan->is_counter_record))
     return failure{
         errc::invalid_input,
@@ -254,7 +257,8 @@ result<merge_plan> merge_plan::from_schema(capnp::StructSchema type) {
   return built;
 }
 
-result<merge_plans> merge_plans::from_service(const service& definition, conflict_policy policy) {
+result<merge_plans> merge_plans::from_service(const service& definition, conflict_policy policy,
+                                              const merge_wrapper& wrap) {
   if (auto valid = check_rows(definition); !valid) return valid.error();
   merge_plans built;
   built.policy_ = policy;
@@ -263,6 +267,7 @@ result<merge_plans> merge_plans::from_service(const service& definition, conflic
   for (const auto& kind : definition.kinds().all()) {
     auto plan = plan_kind(kind, definition.kinds().all());
     if (!plan) return plan.error();
+    if (kind.merge && wrap) plan->custom_merge = wrap(kind);
     trivial = trivial && plan->is_trivial();
     plans.push_back({kind.prefix(), std::move(*plan)});
   }

@@ -37,6 +37,12 @@ bool is_in_union(capnp::StructSchema::Field field);
 
 enum class merge_kind : unsigned char { counter, set, map };
 
+/// Like record_merger, for the record with the stored key `key`.
+using keyed_merger =
+    std::function<std::string(std::string_view key, const std::vector<std::string_view>& versions)>;
+/// Returns a function that runs the merge function of a kind of record.
+using merge_wrapper = std::function<keyed_merger(const record_kinds::kind&)>;
+
 struct merge_plan {
   struct merged_field {
     capnp::StructSchema::Field field;
@@ -59,7 +65,7 @@ struct merge_plan {
   std::optional<capnp::StructSchema::Field> expiry_field = {};
   /// The application's function that merges concurrent versions of a record, or null. Allowed only
   /// if the record type has no annotation other than an expiry time.
-  record_merger custom_merge = nullptr;
+  keyed_merger custom_merge = nullptr;
 
   /// Returns true if plain last-write-wins on the whole record is sufficient.
   bool is_trivial() const {
@@ -75,7 +81,9 @@ class merge_plans {
  public:
   /// Creates plans under which every record is a single last-write-wins value.
   merge_plans() = default;
-  static result<merge_plans> from_service(const service& definition, conflict_policy policy);
+  /// Without `wrap`, the plans call the merge functions directly.
+  static result<merge_plans> from_service(const service& definition, conflict_policy policy,
+                                          const merge_wrapper& wrap = {});
 
   /// Returns the merge plan for the record with this key, or null if the record uses plain
   /// last-write-wins.

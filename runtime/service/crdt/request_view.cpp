@@ -101,7 +101,8 @@ request_view::resolved_record request_view::resolve_siblings(std::string_view ke
   const auto record_cells = records_.cells_of(key);
   std::vector<std::string_view> values;
   for (const auto& each : record_cells.items().front().siblings) values.push_back(each.value);
-  return {aligned_copy(plan->custom_merge(values)), {.id = found.id, .saw_all_siblings = true}};
+  return {aligned_copy(plan->custom_merge(key, values)),
+          {.id = found.id, .saw_all_siblings = true}};
 }
 
 record_bytes request_view::get(std::string_view key) {
@@ -161,7 +162,12 @@ std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget,
   std::uint32_t next = 0;
   if (!write_set_.is_cleared())
     next = records_.scan(first_slot, budget, [&](std::string_view key, record_store::winner found) {
-      if (write_set_.find(key) == nullptr) visit_stored(key, std::move(found), visit);
+      if (write_set_.find(key) != nullptr) return;
+      if (budget.skips_merges() && found.form == record_form::siblings && found.value) {
+        const auto* plan = plans_.find(key);
+        if (plan != nullptr && plan->custom_merge) return visit(key, *found.value);
+      }
+      visit_stored(key, std::move(found), visit);
     });
 
   // Then the request's own writes, as far as they fall into the slots that were scanned.

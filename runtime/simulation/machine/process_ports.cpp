@@ -99,10 +99,9 @@ class busy_heartbeat_port final : public understudy::busy_heartbeat {
     // The fault `slow_handlers` delays each handler once. A request may open nested scopes, and
     // only the outermost counts. Background work is the exception: each message of a delivery has a
     // nested scope, and is a handler of its own.
-    const bool is_new = !incarnation_->handler_started_at ||
-                        work.subject.kind == work_subject::category::background;
+    const bool is_new = !incarnation_->handler_started_at || work.subject.item != 0;
     incarnation_->handler_started_at = incarnation_->sim->now();
-    if (is_new && incarnation_->handler_delay > duration{})
+    if (is_new && incarnation_->alive && incarnation_->handler_delay > duration{})
       simulate_work(incarnation_->handler_delay);
   }
 

@@ -7,6 +7,7 @@
 #include "actors/cluster/partitions/partition_manager.hpp"
 #include "actors/cluster/partitions/replica_directory.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/storage/quarantine.hpp"
 #include "tests/actors/application/entity/courier_cluster.hpp"
 #include "tests/support/manual_controller.hpp"
@@ -142,6 +143,23 @@ TEST_P(ReplicaDirectory, IsDeletedWhenANewerViewNoLongerInvolvesTheNode) {
   EXPECT_EQ(run.files_of(node, directory), names{});
   EXPECT_EQ(run.resets_at(node), (reset_sizes{0, -1}));
   EXPECT_EQ(run.cluster.world().timeline().count("child_restarts"), 0u);
+}
+
+TEST_P(ReplicaDirectory, IsReportedAsDeletedOnceTheHookIsNoLongerParked) {
+  const auto node = run.follower();
+  const auto context = run.cluster.node(node).context();
+  const crash_record crash{
+      .node = node_id_of(run.proxies.empty() ? run.replicas[2] : run.proxies[0]),
+      .handler = "on_commit",
+      .subject = {},
+      .at = context->ports.clock->now(),
+      .release = context->crashes->release()};
+  run.cluster.node(node).call([&] { accept_announced_crash(*context, crash); });
+  run.unassign(node);
+  run.cluster.advance(3s);
+  EXPECT_EQ(run.resets_at(node), (reset_sizes{0}));
+  run.cluster.advance(80s);
+  EXPECT_EQ(run.resets_at(node), (reset_sizes{0, -1}));
 }
 
 TEST_P(ReplicaDirectory, IsReportedAsDeletedIfTheManagerFailsAtThatMoment) {

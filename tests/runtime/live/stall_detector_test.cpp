@@ -49,7 +49,12 @@ struct StallDetector : testing::Test {
   std::shared_ptr<captured_log_lines> log = std::make_shared<captured_log_lines>();
   node_ptr node;
   unsigned aborts = 0;
-  stall_detector detector{[this] { ++aborts; }};
+  std::uint64_t resident_mib = 100;
+  std::uint64_t mib_of_other_threads = 0;
+  stall_detector detector{[this] { ++aborts; },
+                          {},
+                          {1024u << 20, [this] { return resident_mib << 20; },
+                           [this](pid_t) { return (resident_mib - mib_of_other_threads) << 20; }}};
 };
 
 TEST_F(StallDetector, ReportsTheSlowHandler) {
@@ -63,6 +68,58 @@ TEST_F(StallDetector, ReportsTheSlowHandler) {
   ASSERT_EQ(log->lines.size(), 2u);
   EXPECT_THAT(log->lines[0], HasSubstr("a has been busy with Add of kv for 1"));
   EXPECT_THAT(log->lines[1], HasSubstr("slow_handler handler=\"Add of kv\" took_ms=1"));
+}
+
+TEST_F(StallDetector, AbortsAHandlerJustBeforeItHasUsedUpTheMemory) {
+  begin_handler("Add of kv");
+  for (; aborts == 0 && resident_mib < 1024; resident_mib += 10) {
+    advance_and_check(5ms);
+    if (resident_mib != 500) continue;
+    EXPECT_EQ(detector.time_until_next_check(), 5ms);
+  }
+  EXPECT_THAT(resident_mib, testing::AllOf(testing::Gt(720u), testing::Lt(820u)));
+  EXPECT_THAT(log->lines, ElementsAre(HasSubstr("the handler Add of kv keeps allocating")));
+}
+
+TEST_F(StallDetector, DoesNotAbortANodeThatIsMerelyFull) {
+  // Many handlers fill the node, and then one builds the largest reply.
+  for (; resident_mib < 860; resident_mib += 40) {
+    begin_handler("Add of kv");
+    advance_and_check();
+  }
+  begin_handler("Get of kv");
+  for (; resident_mib <= 1020; resident_mib += 40) advance_and_check();
+  EXPECT_EQ(aborts, 0u);
+}
+
+TEST_F(StallDetector, DoesNotBlameAHandlerForTheMemoryOfAJob) {
+  begin_handler("Add of kv");
+  for (; resident_mib < 1024; resident_mib += 10) {
+    advance_and_check(5ms);
+    mib_of_other_threads += 10;
+  }
+  EXPECT_EQ(aborts, 0u);
+}
+
+TEST_F(StallDetector, AbortsALoopOfShortMergesAndBlamesItsHandler) {
+  const running_work merge{.handler = "merge of Cart", .is_subroutine = true};
+  begin_handler("on_commit");
+  for (int i = 0; aborts == 0 && i < 150; ++i) {
+    detector.set_current_handler(&merge);
+    advance_and_check();
+    begin_handler("on_commit");
+    advance_and_check();
+  }
+  EXPECT_THAT(log->lines, testing::Contains(HasSubstr("the handler on_commit has not returned")));
+}
+
+TEST_F(StallDetector, BlamesAMergeThatHangsAndNotItsHandler) {
+  const running_work merge{.handler = "merge of Cart", .is_subroutine = true};
+  begin_handler("on_commit");
+  advance_and_check();
+  detector.set_current_handler(&merge);
+  check_repeatedly_for(11s);
+  EXPECT_THAT(log->lines, testing::Contains(HasSubstr("merge of Cart has not returned")));
 }
 
 TEST_F(StallDetector, NamesTheKeyOfASlowEntity) {

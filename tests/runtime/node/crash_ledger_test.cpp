@@ -14,39 +14,185 @@ namespace {
 
 using namespace std::chrono_literals;
 
-crash_record crash_of(const char* user, duration at) {
-  return {.node = node_id_of("a"),
-          .incarnation = static_cast<std::uint64_t>(at.count()),
-          .handler = "Add",
-          .subject = running_work::of_request("Add", "x", sender_id_of(user, {})).subject,
-          .at = time_point{at}};
+constexpr release_id own_release{7};
+
+/// A ledger to which a test adds the crashes of the handler "Add".
+struct CrashRules : testing::Test {
+  CrashRules() { ledger.start(own_release, {}); }
+
+  static running_work work_of(std::string_view key, const char* user) {
+    if (key.empty()) return running_work::without_key("Add");
+    return running_work::of_request("Add", key, sender_id_of(user, {}));
+  }
+  crash_record record_of(const running_work& work, release_id release = own_release) {
+    return {.node = node_id_of("a"),
+            .incarnation = ++crash_count,
+            .handler = work.handler,
+            .subject = work.subject,
+            .at = now,
+            .release = release};
+  }
+  bool add(const crash_record& crash) { return ledger.add({&crash, 1}, now); }
+  void crash(std::string_view key, const char* user = "ann") { add(record_of(work_of(key, user))); }
+
+  /// Returns for how many more seconds the work is parked.
+  std::int64_t parked_s(std::string_view key, const char* user = "ann", retry_turn turn = {}) {
+    const auto pauses = ledger.pauses();
+    const auto found = find_pause(*pauses, work_of(key, user), now, turn);
+    return found ? (found->until - now) / 1s : 0;
+  }
+
+  crash_ledger ledger;
+  time_point now{1h};
+  std::uint64_t crash_count = 0;
+};
+
+TEST_F(CrashRules, ParkTheKeyThenTheCallerThenEverybody) {
+  crash("x");
+  EXPECT_EQ(parked_s("x", "bob"), 60);
+  EXPECT_EQ(parked_s("y"), 0);
+  crash("y", "bob");
+  EXPECT_EQ(parked_s("z", "bob"), 60);
+  EXPECT_EQ(parked_s("z", "ann"), 0);
+  EXPECT_EQ(parked_s("y", "ann"), 90) << "the other keys are tried first";
+  crash("z", "ann");
+  EXPECT_EQ(parked_s("w", "eve"), 60);
+  EXPECT_EQ(parked_s("x", "eve"), 90);
 }
 
-TEST(CrashLedger, CountsACrashForTenMinutesAfterItsPause) {
-  for (const auto second : {11min - 1s, 11min + 0s}) {
-    crash_ledger ledger;
-    ledger.add(crash_of("ann", 0s), time_point{});
-    ledger.add(crash_of("bob", second), time_point{second});
-    ledger.expire(time_point{second + 59s});
-    EXPECT_EQ(find_pause(*ledger.all(), "Add", time_point{second + 59s}).value().scope,
-              second < 11min ? pause_scope::everybody : pause_scope::key);
-    EXPECT_FALSE(find_pause(*ledger.all(), "Add", time_point{second + 60s}));
-    EXPECT_FALSE(find_pause(*ledger.all(), "Get", time_point{second}));
-    ledger.expire(time_point{second + 12min});
-    EXPECT_FALSE(ledger.add(crash_of("bob", second), time_point{second + 12min}));
-    EXPECT_TRUE(ledger.all()->empty());
+TEST_F(CrashRules, ParkForEverybodyIfOneCallerEndsThreeNodesAtOnceButOnlyThatTime) {
+  for (const auto* key : {"x", "y", "z"}) crash(key);
+  EXPECT_EQ(parked_s("w", "bob"), 60);
+  now += 1min;
+  crash("w");
+  EXPECT_EQ(parked_s("v", "ann"), 120);
+  EXPECT_EQ(parked_s("v", "bob"), 0);
+}
+
+TEST_F(CrashRules, NeverLetOneKeyParkAnother) {
+  for (const auto* user : {"ann", "bob", "eve", "ann"}) {
+    crash("x", user);
+    EXPECT_EQ(parked_s("y", user), 0);
+    now += parked_s("x") * 1s;
   }
 }
 
-TEST(CrashLedger, IsBoundedAndKeepsBackgroundWorkBesideAFloodOfRequests) {
-  crash_ledger ledger;
-  auto task = crash_of("", 0s);
-  task.subject = running_work::of_background("task", 7).subject;
-  ledger.add(task, {});
-  for (int i = 1; i <= 300; ++i) EXPECT_TRUE(ledger.add(crash_of("ann", i * 1s), {}));
-  EXPECT_FALSE(ledger.add(crash_of("ann", 1s), {})) << "or two nodes would report without end";
-  EXPECT_EQ(std::ssize(*ledger.all()), crash_ledger::crashes_per_kind_max + 1);
-  EXPECT_TRUE(ledger.has_crashed(7));
+TEST_F(CrashRules, ParkOnlyTheKeyForItsRepeatAfterAWiderPause) {
+  crash("x");
+  crash("y");
+  now += 90s;
+  crash("x");
+  EXPECT_EQ(parked_s("x"), 120);
+  EXPECT_EQ(parked_s("y"), 0);
+  EXPECT_EQ(parked_s("z"), 0);
+}
+
+TEST_F(CrashRules, DoubleThePauseUpToFifteenMinutes) {
+  for (const auto minutes : {1, 2, 4, 8, 15, 15}) {
+    crash("");
+    crash("");  // Another node at the same moment is no retry.
+    EXPECT_EQ(parked_s(""), minutes * 60);
+    now += minutes * 1min;
+    ledger.expire(now);
+  }
+}
+
+TEST_F(CrashRules, ForgetACrashTenMinutesAfterItsPause) {
+  crash("x");
+  now += 11min - 1s;
+  crash("y");
+  EXPECT_EQ(parked_s("z"), 120);
+  now += 13min;
+  ledger.expire(now);
+  EXPECT_FALSE(ledger.remembers_crashes());
+  crash("z");
+  EXPECT_EQ(parked_s("z"), 60);
+  EXPECT_EQ(parked_s("w"), 0);
+}
+
+TEST_F(CrashRules, LetTheNodesTryAgainOneAfterAnother) {
+  crash("");
+  EXPECT_EQ(parked_s("", "", {0, 3}), 60);
+  EXPECT_EQ(parked_s("", "", {1, 3}), 63);
+  EXPECT_EQ(parked_s("", "", {2, 3}), 66);
+}
+
+TEST_F(CrashRules, ParkOnlyTheKeysOfAnotherRelease) {
+  for (const auto release : {release_id{9}, release_id::unknown}) {
+    for (const auto* key : {"x", "y", ""}) add(record_of(work_of(key, "ann"), release));
+    EXPECT_EQ(parked_s("x", "bob", {2, 3}), 60);
+    EXPECT_EQ(parked_s("z"), 0);
+    EXPECT_EQ(parked_s(""), 0);
+    now += 1min;
+  }
+  crash("z");
+  EXPECT_EQ(parked_s("z"), 60);
+  EXPECT_EQ(parked_s("w"), 0);
+}
+
+// Clients send each key again as soon as it is no longer parked, and each run crashes.
+TEST_F(CrashRules, AllowTwentyCrashesInAnHourWithAnyNumberOfKeysAndCallers) {
+  const std::array users{"ann", "bob", "eve"};
+  for (std::size_t user_count = 1; user_count <= users.size(); ++user_count)
+    for (std::size_t key_count = 1; key_count <= 12; ++key_count) {
+      const auto count_before = crash_count;
+      for (const auto end = now + 1h; now < end; now += 5s)
+        for (std::size_t key = 0; key < key_count; ++key)
+          if (parked_s(std::to_string(key), users[key % user_count]) == 0)
+            crash(std::to_string(key), users[key % user_count]);
+      EXPECT_LE(crash_count - count_before, 20u) << key_count << " keys, users: " << user_count;
+      now += 1h;
+      ledger.expire(now);
+    }
+}
+
+TEST_F(CrashRules, DoNotDependOnTheOrderOrTheAgeOfTheReports) {
+  std::vector<crash_record> chain;
+  for (const auto minutes : {1, 2, 4, 8, 15, 15, 15, 0}) {
+    chain.insert(chain.begin(), record_of(work_of("", "")));
+    now += minutes * 1min;
+  }
+  EXPECT_TRUE(ledger.add(chain, now));
+  EXPECT_EQ(parked_s(""), 15 * 60);
+  EXPECT_FALSE(ledger.add(chain, now));
+
+  now += crash_age_max + 1min;
+  EXPECT_TRUE(ledger.expire(now));
+  EXPECT_FALSE(ledger.add(chain, now)) << "or two nodes would report without end";
+}
+
+TEST_F(CrashRules, TakeTheReleaseThatAnEarlierVersionHasDropped) {
+  auto crashed = record_of(work_of("", ""), release_id::unknown);
+  add(crashed);
+  crashed.release = own_release;
+  EXPECT_TRUE(add(crashed));
+  crashed.release = release_id::unknown;
+  EXPECT_FALSE(add(crashed));
+  EXPECT_EQ(parked_s(""), 60);
+}
+
+TEST_F(CrashRules, KeepABoundedNumberOfCrashes) {
+  const auto oldest = record_of(work_of("x", "ann"));
+  for (int i = 0; i < 300; ++i) {
+    now += 1s;
+    crash("x");
+  }
+  EXPECT_FALSE(add(oldest)) << "or two nodes would report without end";
+  EXPECT_EQ(ledger.crashes().size(), crash_ledger::crashes_max);
+}
+
+TEST(CrashFile, KeepsTheKeyOfAnItemAndTheReleaseBehindTheEarlierFormat) {
+  static_assert(offsetof(crash_entry, extension) == 376);
+  const movable_clock time;
+  const auto work = running_work::of_item("Ring", std::string(100, 'k'), 5);
+  const auto bytes = encode_crash_file(
+      {{.node = {}, .handler = work.handler, .subject = work.subject, .release = own_release}},
+      time);
+  const auto crash = decode_crash_file(bytes, time).at(0);
+  EXPECT_EQ(crash.subject.key, work.subject.key);
+  EXPECT_EQ(crash.subject.item, 5u);
+  EXPECT_EQ(crash.release, own_release);
+  EXPECT_EQ(decode_crash_file(bytes.substr(0, 380), time).at(0).release, release_id::unknown);
 }
 
 TEST(CrashFile, SkipsATornEntryAndATimeInTheFuture) {
@@ -75,8 +221,8 @@ TEST(CrashFile, ReadsTheGoldenFile) {
   const auto request = running_work::of_request(handler, "x", sender_id_of("", "127.0.0.1:1"));
   EXPECT_EQ(crash.node, node_id_of("a"));
   EXPECT_EQ(crash.handler, handler);
-  EXPECT_EQ(crash.subject.kind, work_subject::category::request);
-  EXPECT_EQ(crash.subject.id, request.subject.id);
+  EXPECT_EQ(crash.release, release_id::unknown);
+  EXPECT_EQ(crash.subject.key, request.subject.key);
   EXPECT_EQ(crash.subject.sender, request.subject.sender);
   EXPECT_EQ(crash.subject.shown_key(), "x");
   EXPECT_EQ(crash.cause, crash_cause::ARITHMETIC_ERROR);

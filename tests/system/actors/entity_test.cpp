@@ -66,6 +66,9 @@ class EntityProcesses : public testing::Test {
   std::string get(const std::string& path, const std::string& node = "a") {
     return cluster_.http_get(node, "/api/v1/services/kv/" + path);
   }
+  /// Spares the test the minute for which a crash parks its key. The crashes of an item still
+  /// count.
+  void end_pauses() { (void)cluster_.http_post("a", "/api/v1/tasks/resume", ""); }
   /// Sends a call, and repeats it under one idempotency key while it gets no definite response.
   std::string post(const std::string& path, const std::string& body,
                    const std::string& node = "a") {
@@ -82,9 +85,9 @@ class EntityProcesses : public testing::Test {
     return cluster_.output("a") + cluster_.output("b") + cluster_.output("c");
   }
 
-  /// Restarts the nodes that have crashed, as a process supervisor would, until `done` is true.
-  /// Returns the number of crashes.
-  unsigned supervise_until(const std::function<bool()>& done) {
+  /// Restarts the nodes that have crashed, as a process supervisor would, until `done` is true
+  /// and at least `crashes_min` processes have ended.
+  void supervise_until(const std::function<bool()>& done, unsigned crashes_min) {
     unsigned crashes = 0;
     EXPECT_TRUE(eventually(
         [&] {
@@ -94,11 +97,11 @@ class EntityProcesses : public testing::Test {
               ++crashes;
               cluster_.start(node);
             }
-          return done();
+          // The peers act on a crash before the process has written its stack and ended.
+          return done() && crashes >= crashes_min;
         },
         90s))
         << all_output();
-    return crashes;
   }
 
   process_cluster cluster_;
@@ -227,17 +230,20 @@ TEST_F(EntityProcesses, ParkMessagesAndEffectsThatAbort) {
                                       {"Mail", R"({"behavior":"crash"})"}}) {
     const auto path = std::string{"/api/v1/services/kv/source/from/"} + request;
     const auto wanted = R"("total":)" + std::to_string(++expected);
-    EXPECT_GE(supervise_until([&, json = body] {
-                (void)cluster_.http_post("a", path, json, "Idempotency-Key: " + path + "\r\n");
-                return cluster_.http_get("a", "/api/v1/dead-letters/kv").find(wanted) !=
-                       std::string::npos;
-              }),
-              2u);
+    supervise_until(
+        [&, json = body] {
+          (void)cluster_.http_post("a", path, json, "Idempotency-Key: " + path + "\r\n");
+          end_pauses();
+          return cluster_.http_get("a", "/api/v1/dead-letters/kv").find(wanted) !=
+                 std::string::npos;
+        },
+        /*crashes_min=*/2);
   }
   EXPECT_THAT(all_output(), HasSubstr("the handler crashed its node twice"));
   EXPECT_THAT(all_output(), HasSubstr("crashing in the handler: Item to sink of kv"));
   EXPECT_THAT(command("dead-letters replay --all"), HasSubstr("skipped, because it has crashed"));
   ASSERT_TRUE(cluster_.wait_until_ready());
+  end_pauses();
   post("source/from/Emit", R"({"to":"to"})");
   EXPECT_TRUE(
       eventually([&] { return get("sink/to").find(R"("count":1,)") != std::string::npos; }));
@@ -249,29 +255,31 @@ struct StallingProcesses : EntityProcesses {
 };
 
 TEST_F(StallingProcesses, ParkAMessageWhoseHandlerNeverReturns) {
-  EXPECT_GE(supervise_until([&] {
-              (void)cluster_.http_post("a", "/api/v1/services/kv/source/from/Emit",
-                                       R"({"to":"to","behavior":"hang"})",
-                                       "Idempotency-Key: k\r\n");
-              return cluster_.http_get("a", "/api/v1/dead-letters/kv").find(R"("total":1)") !=
-                     std::string::npos;
-            }),
-            2u);
+  supervise_until(
+      [&] {
+        (void)cluster_.http_post("a", "/api/v1/services/kv/source/from/Emit",
+                                 R"({"to":"to","behavior":"hang"})", "Idempotency-Key: k\r\n");
+        end_pauses();
+        return cluster_.http_get("a", "/api/v1/dead-letters/kv").find(R"("total":1)") !=
+               std::string::npos;
+      },
+      /*crashes_min=*/2);
   EXPECT_THAT(all_output(), HasSubstr("the handler Item to sink of kv has not returned"));
   EXPECT_THAT(post("sink/to/Add", R"({"amount":1})"), HasSubstr(R"({"count":1})"));
 }
 
 TEST_F(EntityProcesses, ParkAPeriodicTaskThatAbortsUntilItIsResumed) {
   const auto is_parked = [&](const std::string& node) {
-    return cluster_.http_get(node, "/api/v1/status").find("periodic task 1 of kv/") !=
+    return cluster_.http_get(node, "/api/v1/status").find("periodic task of kv") !=
            std::string::npos;
   };
-  EXPECT_GE(supervise_until([&] {
-              (void)cluster_.http_post("a", "/api/v1/services/kv/Ping", R"({"number":1})");
-              return std::ranges::all_of(cluster_.nodes(), is_parked);
-            }),
-            2u);
-  EXPECT_THAT(all_output(), HasSubstr("is parked, because it crashed a node twice"));
+  supervise_until(
+      [&] {
+        (void)cluster_.http_post("a", "/api/v1/services/kv/Ping", R"({"number":1})");
+        return std::ranges::all_of(cluster_.nodes(), is_parked);
+      },
+      /*crashes_min=*/1);
+  EXPECT_THAT(all_output(), HasSubstr("(SIGABRT), and is parked as a whole"));
   EXPECT_THAT(post("Ping", R"({"number":0})"), HasSubstr(" 200 "));
   EXPECT_TRUE(eventually([&] {
     (void)command("dead-letters resume");

@@ -8,7 +8,9 @@ import concurrent.futures
 import contextlib
 import http.client
 import json
+import os
 import pathlib
+import re
 import resource
 import signal
 import socket
@@ -36,11 +38,12 @@ class FragileCluster(Cluster):
         self.wait_until_healthy("a")
         return self
 
-    def provoke(self, node, receiver, key="x", client=ANN, **fields):
+    def provoke(self, node, receiver, key="x", client=ANN, end_user=None, **fields):
         """Returns the JSON of the response, or None if there is none."""
         connection = http.client.HTTPConnection("127.0.0.1", self.ports[node], PATIENCE_S, (client, 0))
         with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
-            connection.request("POST", f"/api/v1/services/{receiver.format(key=key)}/Provoke", json.dumps({"key": key, **fields}))
+            connection.request("POST", f"/api/v1/services/{receiver.format(key=key)}/Provoke", json.dumps({"key": key, **fields}),
+                               {"Understudy-Caller": end_user} if end_user else {})
             response = connection.getresponse()
             return {"status": response.status, **json.load(response)}
 
@@ -60,7 +63,7 @@ class FragileCluster(Cluster):
         for i, key in enumerate(keys):
             def is_parked():
                 self.restart_ended()
-                reply = self.provoke("abc"[i % 3], receiver, key, **fields) or {}
+                reply = self.provoke(list(self.ports)[i % len(self.ports)], receiver, key, **fields) or {}
                 return (reply.get("outcome"), reply.get("reason")) == ("rejected", "parked")
             wait_for("a rejection", is_parked)
 
@@ -82,7 +85,8 @@ class PoisonRequests(unittest.TestCase):
     def test_the_peers_learn_of_a_crash_without_a_restart(self):
         with FragileCluster() as cluster:
             for bug, cause, code in (("division", "SIGFPE", -signal.SIGFPE), ("overflow", "SIGSEGV", -signal.SIGSEGV),
-                                     ("abort", "SIGABRT", -signal.SIGABRT), ("exit", "it called exit()", None)):
+                                     ("nullCall", "SIGSEGV", -signal.SIGSEGV),
+                                     ("abort", "SIGABRT", -signal.SIGABRT), ("exit", "it called exit()", -signal.SIGABRT)):
                 entry = "b" if cluster.leader() == "a" else "a"
                 cluster.provoke(entry, ENTITY, bug=bug)
                 (victim,) = wait_for("the crash", cluster.ended)
@@ -92,7 +96,8 @@ class PoisonRequests(unittest.TestCase):
                 self.assertIn(f"Provoke to vase of shop has crashed node {victim}", cluster.provoke(entry, ENTITY, bug=bug)["text"])
                 self.assertIn(f'has crashed node {victim} with the key "x" ({cause})', cluster.status())
                 self.assertEqual(cluster.ended(), [victim])
-                self.assertIn(code, (None, cluster.processes[victim].returncode))
+                self.assertEqual(cluster.processes[victim].returncode, code)
+                self.assertIn("fragile_main.cpp:", cluster.output(victim).rpartition("fatal signal")[2])
                 cluster.restart_ended()
                 cluster.resume()
 
@@ -136,6 +141,42 @@ class PoisonRequests(unittest.TestCase):
                 wait_for("the abort", cluster.ended)
                 cluster.repeat_until_parked(ENTITY, "x" * len(nodes), bug="loop")
                 self.assertEqual(cluster.exit_codes, [-signal.SIGABRT])
+                self.assertRegex("".join(map(cluster.output, nodes)), r"#\d+ understudy::fragile::strike")
+
+    def test_a_handler_that_allocates_without_end_is_aborted_before_the_kernel_kills_its_node(self):
+        own = re.search(r":memory:(.*)", pathlib.Path("/proc/self/cgroup").read_text())
+        if not own or not os.access(parent := f"/sys/fs/cgroup/memory{own[1]}", os.W_OK):
+            self.skipTest("needs memory cgroups v1")
+        (group := pathlib.Path(parent, f"understudy-{os.getpid()}")).mkdir()
+        self.addCleanup(group.rmdir)
+        (group / "memory.limit_in_bytes").write_text("1G")
+        with FragileCluster(nodes="a") as cluster:
+            cluster.kill("a")
+            cluster.start("a", wrapper=["sh", "-c", 'echo $$ >"$0" && exec "$@"', group / "cgroup.procs"])
+            cluster.wait_until_healthy("a")
+            cluster.repeat_until_parked(ENTITY, "x", bug="leak")
+            self.assertEqual(cluster.exit_codes, [-signal.SIGABRT])
+            self.assertIn("(it used up the memory)", cluster.status())
+            self.assertRegex(cluster.output("a"), r"#\d+ understudy::fragile::strike")
+
+    def test_the_status_names_an_actor_that_hangs_beside_the_event_loop(self):
+        with FragileCluster(nodes="a") as cluster, concurrent.futures.ThreadPoolExecutor(5) as pool:
+            pool.submit(cluster.provoke, "a", CAF_ACTOR, bug="loop")
+            for _ in range(4):
+                pool.submit(cluster.provoke, "a", SINGLETON, bug="loop", place="job")
+
+            def is_named(actor, place):
+                cluster.provoke("a", actor, place=place)
+                return f"requests wait for {actor} on a" in cluster.status()
+            wait_for("the finding about the CAF actor", lambda: is_named(CAF_ACTOR, "handler"))
+            wait_for("the finding about the jobs", lambda: is_named(SINGLETON, "job"))
+            self.assertEqual(cluster.ended(), [])
+
+    def test_an_end_user_is_a_caller_of_its_own(self):
+        with FragileCluster(nodes="a") as cluster:
+            cluster.repeat_until_parked(ENTITY, "xyz", bug="division", end_user="mallory")
+            self.assertEqual(len(cluster.exit_codes), 2)
+            self.assertTrue(cluster.serves("a", ENTITY, "z", end_user="alice"))
 
     def test_a_client_that_moves_on_hangs_no_second_writer(self):
         with FragileCluster("leader-leader") as cluster:

@@ -306,7 +306,12 @@ request_batch::reply_type request_batch::execute_one(session_id session,
             .body = {}};
 
   // With an idempotency key, so does a retry from another session.
-  const auto key = scoped_idempotency_key(group_.service, request);
+  std::uint64_t key = 0;
+  try {
+    key = scoped_idempotency_key(node_, group_.service, request);
+  } catch (const inner_rejection& parked) {
+    return reject(session, sequence, {parked.reason, parked.what()});
+  }
   if (key != 0)
     if (auto cached = find_idempotent_reply(session, key, request, limits)) return *cached;
 

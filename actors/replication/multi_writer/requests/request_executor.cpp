@@ -281,7 +281,11 @@ crdt::dot request_executor::execute_once(batch_context& batch, const request_rea
 crdt::dot request_executor::execute_fresh(batch_context& batch, const request_reader& request,
                                           request_reply& reply) {
   request_metadata idempotency;
-  idempotency.idempotency_key = scoped_idempotency_key(group_.service, request);
+  try {
+    idempotency.idempotency_key = scoped_idempotency_key(node_, group_.service, request);
+  } catch (const inner_rejection& parked) {
+    return reject(reply, {parked.reason, parked.what()});
+  }
   if (const auto key = idempotency.idempotency_key; key != 0) {
     try {
       idempotency.fingerprint = request_fingerprint(request);

@@ -187,6 +187,15 @@ void store::announce_changes(const crdt::entry& next) {
       feed_->before_change(each.key);
 }
 
+/// Without a commit hook, the newest of several versions will do. A bug in a merge function then
+/// hits only the node that reads the record, and not all replicas at once.
+record_bytes store::value_for_feed(std::string_view key) const {
+  if (!feed_->needs_merged_values())
+    if (auto found = records_.get(key); found.form == crdt::record_form::siblings)
+      return std::move(found.value);
+  return feed_->records().get(key);
+}
+
 /// Tells the change feed about the records that `applied` has changed. The feed gets the values
 /// that a read now returns, which may be those of a concurrent write that wins.
 ///
@@ -201,7 +210,7 @@ void store::publish_changes(const crdt::entry& applied) {
       if (each.kind == crdt::change_kind::clear) feed_->suspend();
       if (each.kind == crdt::change_kind::clear || each.kind == crdt::change_kind::base_vector)
         continue;
-      const auto& value = values.emplace_back(feed_->records().get(each.key));
+      const auto& value = values.emplace_back(value_for_feed(each.key));
       changes.push_back({each.key, value ? std::optional{*value} : std::nullopt});
     }
   } catch (...) {  // The service's merge function has failed, so the new value is unknown.

@@ -122,6 +122,7 @@ class store {
   void on_remote_entry(const crdt::entry& remote, log_index index);
   void index_changes(const crdt::entry& applied, log_index index);
   void announce_changes(const crdt::entry& next);
+  record_bytes value_for_feed(std::string_view key) const;
   void publish_changes(const crdt::entry& applied);
 
   std::string node_;

@@ -2,6 +2,7 @@
 
 #include "runtime/core/bytes.hpp"
 #include "runtime/entity/work/stored_record.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
 #include <capnp/any.h>
@@ -34,7 +35,8 @@ std::string_view kept_reply(std::string_view reply) {
   return reply.size() <= reply_bytes_max ? reply : std::string_view{};
 }
 
-std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request) {
+std::uint64_t scoped_idempotency_key(const node_context& node, const service& target,
+                                     message::Request::Reader request) {
   if (request.getIdempotencyKey() == 0) return 0;
 
   // Each part of the scope is preceded by its length, so that no two scopes have the same bytes.
@@ -47,8 +49,11 @@ std::uint64_t scoped_idempotency_key(const service& target, message::Request::Re
   };
 
   // Add the entity, and the partitions and records that the request declares.
+  const auto* type = target.find(request.getType());
+  std::optional<key_function_scope> finding_keys;
+  if (type != nullptr)
+    finding_keys.emplace(node, *type, request.getBody(), sender_id{request.getSender()});
   try {
-    const auto* type = target.find(request.getType());
     const auto declared = type && type->keys_of ? type->keys_of(request.getBody()) : key_set{};
     add(calls_entity(request) ? request.getBody().getAs<message::Invoke>().getEntity().cStr() : "");
     if (declared.merge_replies)

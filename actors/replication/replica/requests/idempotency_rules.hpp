@@ -12,6 +12,8 @@
 
 namespace understudy {
 
+struct node_context;
+
 /// Returns the key under which the result of `request` is cached, or 0 if the request has no
 /// idempotency key.
 ///
@@ -19,7 +21,9 @@ namespace understudy {
 /// *scope*: the same user, and the same entity or, without an entity, the same declared records.
 /// Requests with the same scope always reach the same partition, so the outcome does not depend on
 /// the number of partitions.
-std::uint64_t scoped_idempotency_key(const service& target, message::Request::Reader request);
+/// Throws parked_error if the function that finds the request's keys is parked on `node`.
+std::uint64_t scoped_idempotency_key(const node_context& node, const service& target,
+                                     message::Request::Reader request);
 
 /// Returns a hash that tells a retry from a different request under the same key. The groups of the
 /// end user do not count, because they may change between two attempts.

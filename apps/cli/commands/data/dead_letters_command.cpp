@@ -133,11 +133,11 @@ int resume_parked(const cluster_config& config) {
       config, admin_nodes(config), {"POST", "/api/v1/tasks/resume", ""}, call_timeout(config));
   if (!response) return report_failure(response.error().text);
   if ((*response).status != 202) return print_response(*response);
-  print_line("the reachable nodes run their parked requests and periodic tasks again");
+  print_line("the reachable nodes run their parked code again");
   return exit_ok;
 }
 
-/// Lists, replays or discards dead letters, or resumes the parked periodic tasks. Returns
+/// Lists, replays or discards dead letters, or resumes the parked code. Returns
 /// exit_failed if any of these steps has failed.
 int run_dead_letters_command(const app& application, const cluster_config& config,
                              const dead_letters_options& options) {
@@ -195,7 +195,7 @@ class dead_letters_command final : public cli_command {
       each->add_option("-s,--service", options_.service,
                        "The service (default: all with entities)");
     parser.add_action(command, "resume",
-                      "Resume the requests and periodic tasks that were parked after crashes");
+                      "End all pauses of the code that was parked after crashes");
     target_.add_option_to(command);
     return command;
   }

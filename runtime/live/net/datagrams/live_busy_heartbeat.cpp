@@ -47,7 +47,7 @@ status live_busy_heartbeat::start(node_ptr node, const endpoint& local, sources 
   };
   const auto on_timer = [this] {
     send_heartbeats();
-    return std::min(node_->timing.heartbeat, stall_detector::check_interval);
+    return std::min(node_->timing.heartbeat, stall_detector_.time_until_next_check());
   };
   transport_.start({.on_frame = on_frame, .on_dropped = on_dropped, .on_timer = on_timer});
   return done{};
@@ -226,8 +226,9 @@ void live_busy_heartbeat::send_heartbeats() {
   announce_crash();
 
   // A node that is stalled for too long, or by its disk, falls silent so that another takes over.
+  // So does a node that has crashed, and only needs a moment to print its stack.
   const bool waits_for_disk = busy > 0ms && sources_.is_blocked_on_disk();
-  stalled_ = busy > node_->timing.stall_timeout || waits_for_disk;
+  stalled_ = busy > node_->timing.stall_timeout || waits_for_disk || recorder_->has_crashed();
   if (stalled_) return;
 
   std::unique_lock lock{mutex_};

@@ -55,8 +55,9 @@ class live_busy_heartbeat final : public busy_heartbeat {
     std::function<std::size_t(node_id)> queued_bytes;
   };
   live_busy_heartbeat(std::shared_ptr<live_crash_recorder> recorder,
-                      std::function<void(const std::string&)> on_stall)
-      : recorder_(std::move(recorder)), stall_detector_({}, std::move(on_stall)) {}
+                      std::function<void(const std::string&)> on_stall, memory_gauge memory = {})
+      : recorder_(std::move(recorder)),
+        stall_detector_({}, std::move(on_stall), std::move(memory)) {}
   /// Binds the UDP socket to `local` and starts the heartbeat thread, which calls `inputs`.
   status start(node_ptr node, const endpoint& local, sources inputs);
   /// Runs stall_detector::check(), and returns its result. A node without the heartbeat thread must
@@ -118,8 +119,8 @@ class live_busy_heartbeat final : public busy_heartbeat {
   /// False if no element of `peers_` has `blocked_by`. Spares each request the mutex.
   std::atomic<bool> is_any_node_blocked_{false};
   /// True if the event loop has made no progress for longer than timing.stall_timeout or is blocked
-  /// on the disk. The node then sends no heartbeat datagrams, so that the other nodes treat the
-  /// node as failed.
+  /// on the disk, or if the process is crashing. The node then sends no heartbeat datagrams, so
+  /// that the other nodes treat the node as failed.
   bool stalled_ = false;
   mutable std::mutex mutex_;
   std::unordered_map<node_id, peer_state> peers_;

@@ -175,12 +175,12 @@ TEST_F(AnyInstance, DoesNotRepeatACallWhoseJobThrows) {
 TEST_F(AnyInstance, DoesNotRepeatACallWhoseInstanceHasReportedACrash) {
   const auto echoed = call_remote<Echo>();
   const auto& caller = *cluster.node("a").context();
-  caller.crashes->add({.node = node_id_of(script.runs[0]),
-                       .incarnation = 1,
-                       .handler = "Charge to member",
-                       .subject = {.kind = work_subject::category::request},
-                       .at = caller.ports.clock->now()},
-                      caller.ports.clock->now());
+  const crash_record crash{.node = node_id_of(script.runs[0]),
+                           .incarnation = 1,
+                           .handler = "Charge to member",
+                           .subject = {.key = 1},
+                           .at = caller.ports.clock->now()};
+  caller.crashes->add({&crash, 1}, crash.at);
   cluster.node(script.runs[0]).restart();
   EXPECT_TRUE(echoed.wait().unknown());
   EXPECT_EQ(script.runs.size(), 1u);

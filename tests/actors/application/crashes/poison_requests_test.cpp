@@ -93,6 +93,17 @@ TEST(PoisonRequests, DoNotHangAThirdNodeSoonAfterTheSecond) {
   EXPECT_EQ(cluster.crash_count(), 2u);
 }
 
+TEST(PoisonRequests, DoNotHangARestartedNodeWhileItsOnlyPeerIsBlocked) {
+  fragile_cluster cluster{replication_pattern::leader_leader, 2};
+  (void)provocation{.key = "x", .bug = Bug::LOOP}.send(cluster.node("b"));
+  cluster.advance(5s);
+  (void)provocation{.key = "y", .bug = Bug::LOOP}.send(cluster.node("a"));
+  cluster.advance(7s);
+  (void)provocation{.key = "z", .bug = Bug::LOOP}.send(cluster.node("b"));
+  cluster.advance(20s);
+  EXPECT_EQ(cluster.crash_count(), 2u);
+}
+
 TEST(PoisonRequests, AreBlamedForAllCodeThatTheyStart) {
   constexpr auto pattern = replication_pattern::leader_follower;
   for (const auto place : {Place::JOB, Place::JOB_CALLBACK, Place::TIMER, Place::CALL_CALLBACK})
@@ -113,9 +124,12 @@ TEST(PoisonRequests, ParkTheKeyThenTheCallerThenEverybody) {
   cluster.crash("z", "bob");
   EXPECT_TRUE(cluster.is_parked("w", "eve"));
   EXPECT_EQ(provocation{receiver::record}.run(cluster.follower()).kind, outcome_kind::done);
-  cluster.advance(55s);
-  EXPECT_FALSE(cluster.is_parked("z", "bob"));
+  cluster.advance(62s);
+  EXPECT_FALSE(cluster.is_parked("w", "bob"));
+  cluster.advance(30s);
   cluster.crash("x");
+  EXPECT_FALSE(cluster.is_parked("w", "eve")) << "that key says nothing new about the others";
+  cluster.crash("v");
   EXPECT_TRUE(cluster.is_parked("w", "eve")) << "the earlier crashes still count";
 }
 

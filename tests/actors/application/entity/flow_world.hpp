@@ -205,7 +205,8 @@ class world final : public us::entities::dispatch_environment {
     if (!hidden.get(section::message, name)) return false;
     const std::string bytes{*hidden.get(section::message, name)};
     hidden.erase(section::message, name);
-    if (const auto result = handlers().receive(++delivered_, *stored_message{bytes});
+    ++delivered_;
+    if (const auto result = handlers().receive(*stored_message{bytes});
         !us::entities::has_run(result))
       throw std::logic_error{"the whole channel waits: " +
                              std::get<us::entities::waits>(result).cause};

@@ -115,9 +115,9 @@ class one_partition : public testing::Test {
     for (bool has_progress = true; std::exchange(has_progress, false);) {
       for (const auto& name : names(section::message)) {
         const std::string bytes{*hidden_.get(section::message, name)};
-        if (handlers().reason_to_wait(++work_, *stored_message{bytes})) break;
+        if (handlers().reason_to_wait(*stored_message{bytes})) break;
         hidden_.erase(section::message, name);
-        handlers().handle(work_, *stored_message{bytes});
+        handlers().handle(*stored_message{bytes});
         has_progress = true;
       }
       for (const auto part : {section::timer, section::procedure, section::reply})
@@ -162,7 +162,6 @@ class one_partition : public testing::Test {
   us::test::map_view records_;
   us::entities::outbox hidden_{environment_, records_};
   std::deque<capnp::MallocMessageBuilder> replies_;
-  us::work_id work_ = 0;
 };
 
 // -- Open requests

@@ -349,7 +349,7 @@ TEST(PoisonWork, BecomesADeadLetterAfterTwoCrashes) {
   crash_process = us::simulate_crash;
   cluster.arm("k", 100, "poison", Behavior::CRASH);
   cluster.arm("k", 200, "harmless");
-  cluster.advance(10s);
+  cluster.advance(200s);  // The two crashes park the key for one and for two minutes.
   EXPECT_EQ(cluster.world().timeline().count("aborts, because"), 2u);
   EXPECT_EQ(cluster.dead_letter_count(), 1u);
   EXPECT_EQ(cluster.state<source>("k").getRings(), 1u);

@@ -9,6 +9,7 @@
 #include "runtime/live/live_executor.hpp"
 #include "runtime/live/posix/live_thread_clocks.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
 #include "tests/runtime/service/map_view.hpp"
 #include "tests/support/waiting.hpp"
 
@@ -213,7 +214,7 @@ TEST_F(ParallelHandlers, BlameAStallOnlyOnTheMessageThatHangs) {
   cluster_.allow_failure("has not returned");
   warm_up();
   pay_all([](unsigned key) { return key == 22 ? receiver_hangs : none; });
-  cluster_.advance(45s);
+  cluster_.advance(2min);  // The second attempt follows the pause.
   std::uint64_t starts = 0;
   for (const auto& name : cluster_.nodes()) starts += cluster_.node(name).start_count();
   EXPECT_EQ(starts, 3u + 2);
@@ -244,11 +245,12 @@ TEST_F(ParallelHandlers, RunAloneAfterAChangeOfWhatTheyHaveReadOrAfterACrash) {
         call_of(key)->getRoot<us::message::Invoke>(), reply);
     return reply.getRoot<Notes>().getCount();
   };
-  constexpr us::work_id work_of_b = 7;
+  const auto work_of_b = us::running_work::of_request(handler->label, "b", {});
   us::entities::speculation ahead{
       host, us::time_point::max(), [&] {
-        ahead.add({*owner.find("wallet"), "b", work_of_b},
-                  {.call = call_of("b")->getRoot<us::message::Invoke>(), .handler = handler});
+        ahead.add({*owner.find("wallet"), "b"},
+                  {.call = call_of("b")->getRoot<us::message::Invoke>(), .handler = handler},
+                  work_of_b);
       }};
   handler_runs = 0;
   EXPECT_EQ(count_after_call("a"), 1u);
@@ -256,10 +258,10 @@ TEST_F(ParallelHandlers, RunAloneAfterAChangeOfWhatTheyHaveReadOrAfterACrash) {
   records.put(us::entities::stored_entity_key("wallet", "b"),
               us::entities::serialize<Notes>([](auto state) { state.setCount(7); }));
   EXPECT_EQ(count_after_call("b"), 8u);
-  host.node().crashes->add({.node = host.node().id,
-                            .handler = {},
-                            .subject = us::running_work::of_background("", work_of_b).subject},
-                           {});
+  const auto now = host.node().ports.clock->now();
+  const us::crash_record crash{
+      .node = host.node().id, .handler = handler->label, .subject = work_of_b.subject, .at = now};
+  host.node().crashes->add({&crash, 1}, now);
   handler_runs = 0;
   EXPECT_EQ(count_after_call("a"), 2u);
   EXPECT_EQ(handler_runs, 1u) << "another handler could get b blamed again, and so parked";

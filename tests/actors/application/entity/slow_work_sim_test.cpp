@@ -149,7 +149,7 @@ TEST_P(EndlessHandler, BecomesADeadLetterAfterTwoStalls) {
       cluster.arm("k", 100, "", Behavior::HANG);
     else
       cluster.emit("from", "to", Behavior::HANG);
-    cluster.advance(45s);
+    cluster.advance(4min);  // Each of the two attempts is followed by a pause.
     EXPECT_EQ(count_restarts(cluster), 2u) << cluster.world().timeline().text(60);
     EXPECT_EQ(cluster.dead_letter_count(), 1u);
     EXPECT_TRUE(cluster.emit("from", "to").done());
@@ -158,7 +158,7 @@ TEST_P(EndlessHandler, BecomesADeadLetterAfterTwoStalls) {
   }
 }
 
-TEST_P(EndlessHandler, InAPeriodicTaskIsParkedAfterTwoStalls) {
+TEST_P(EndlessHandler, InAPeriodicTaskIsParkedAfterOneStall) {
   const auto with_task = [] {
     auto application = courier_app();
     application.services[0].every(3s, [](us::records<Pong>&) { us::simulate_work(us::forever); });
@@ -168,8 +168,8 @@ TEST_P(EndlessHandler, InAPeriodicTaskIsParkedAfterTwoStalls) {
                           with_task};
   cluster.allow_failure("has not returned");
   cluster.advance(45s);
-  EXPECT_EQ(count_restarts(cluster), 2u) << cluster.world().timeline().text(60);
-  EXPECT_TRUE(cluster.has_logged("periodic task 1 of courier is parked"));
+  EXPECT_EQ(count_restarts(cluster), 1u) << cluster.world().timeline().text(60);
+  EXPECT_TRUE(cluster.has_logged("the handler periodic task of courier"));
   EXPECT_TRUE(cluster.emit("from", "to").done());
 }
 

@@ -127,14 +127,17 @@ class LimitedCluster(Cluster):
                         lambda: self.fill() or len(self.keys) >= before * 3 // 4)
 
     def catch_up(self):
+        # If c has been the leader, the entries that its successor has queued for it may suffice.
         before = self.snapshot_count("c")
+        self.wait_until("c to install a snapshot", lambda: self.fall_behind_and_return() or self.snapshot_count("c") > before)
+
+    def fall_behind_and_return(self):
         self.processes["c"].send_signal(signal.SIGSTOP)
         for _ in range(3):  # The log is compacted after it has grown by the size of a snapshot.
             self.for_all(self.keys, lambda key: [b"SET", key, self.value])
         marked = self.keys[:20 * self.options.partitions]  # Enough to reach each partition.
         self.for_all(marked, lambda key: [b"SET", key, b"last"])
         self.processes["c"].send_signal(signal.SIGCONT)
-        self.wait_until("c to install a snapshot", lambda: self.snapshot_count("c") > before)
         self.wait_until("c to catch up", lambda: set(self.client("c").run([[b"STRLEN", key] for key in marked])) == {b":4\r\n"})
 
 

@@ -109,6 +109,9 @@ std::string find_double_count(deployment& cluster, const std::string& service,
   const std::string key = "abandoned";
   auto replicas = cluster.view()->replicas_of(
       service, partition_of(key, cluster.config().find_service(service)->partitions));
+  // After a recovery, the placement may still name nodes that are gone.
+  std::erase_if(replicas, [&](node_id each) { return cluster.view()->find(each) == nullptr; });
+  if (replicas.empty()) return {};
   const auto writer_id = one_of(random, replicas);
   if (std::erase(replicas, writer_id); replicas.empty()) return {};
   const auto survivor_id = one_of(random, replicas);

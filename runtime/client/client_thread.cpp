@@ -17,6 +17,7 @@
 #include <sys/eventfd.h>
 #include <sys/random.h>
 #include <system_error>
+#include <unistd.h>
 
 namespace understudy::outside {
 
@@ -27,6 +28,9 @@ constexpr std::size_t accepted_calls_max = 256;
 constexpr std::size_t waiting_calls_max = 65'536;
 constexpr std::size_t waiting_bytes_max = 64u << 20;
 constexpr std::size_t watches_max = 256;
+
+constexpr const char* forked_client_text =
+    "this client was opened before fork(), and has no thread in this process; open a new client";
 
 /// The client whose thread is the calling thread, or null.
 thread_local const client_thread* running_client = nullptr;
@@ -72,7 +76,9 @@ result<encoded_call> encode_call(const detail::call_request& request) try {
 }
 
 client_thread::client_thread(cluster_access access)
-    : access_(std::move(access)), wakeup_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
+    : access_(std::move(access)),
+      wakeup_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
+      process_(::getpid()) {
   if (wakeup_.get() < 0) throw std::system_error{errno, std::generic_category(), "eventfd"};
 }
 
@@ -80,7 +86,13 @@ void client_thread::start() {
   thread_ = start_thread_without_signals([self = shared_from_this()] { self->run(); });
 }
 
+bool client_thread::is_forked() const {
+  return ::getpid() != process_;
+}
+
 void client_thread::stop() {
+  // The missing thread may have held the mutex. It also still owns this object, which thus stays.
+  if (is_forked()) return;
   {
     const std::lock_guard lock{mutex_};
     is_stopping_ = true;
@@ -97,7 +109,11 @@ void client_thread::stop() {
 std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_request request) {
   // The waiter runs when the caller calls wait().
   std::promise<void> completed;
-  auto waiter = [future = completed.get_future().share()](detail::call_state&) {
+  auto waiter = [future = completed.get_future().share(),
+                 process = process_](detail::call_state& call) {
+    if (::getpid() != process)  // The parent process gets the outcome.
+      return call.complete(
+          {outcome_kind::unknown, message::Reason::UNPROCESSABLE, forked_client_text});
     if (running_client != nullptr)
       throw std::logic_error{"wait() would block the client's thread: use then() in a callback"};
     future.wait();
@@ -111,6 +127,8 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
                         : call_outcome{outcome_kind::rejected, reason, std::move(text)});
     return state;
   };
+
+  if (is_forked()) return reject(message::Reason::UNPROCESSABLE, forked_client_text);
 
   // Encode on the caller's thread, and before taking the lock.
   auto call = encode_call(request);
@@ -144,6 +162,7 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
 }
 
 void client_thread::start_watch(std::shared_ptr<detail::watch_state> watch) {
+  if (is_forked()) throw std::logic_error{forked_client_text};
   if (const auto checked = encode_call(watch->read); !checked)
     throw std::invalid_argument{checked.error().text};
   const std::lock_guard lock{mutex_};

@@ -45,6 +45,8 @@ class client_thread final : public detail::call_transport,
   };
   using call_list = std::list<std::unique_ptr<pending_call>>;
 
+  /// Returns true in a child of fork(), which has a copy of this object, but not its thread.
+  bool is_forked() const;
   void run();
   void run_event_loop();
   kj::Promise<void> serve(kj::AsyncInputStream& wakeups, node_pool& pool, kj::TaskSet& tasks);
@@ -57,6 +59,7 @@ class client_thread final : public detail::call_transport,
   const cluster_access access_;
   const owned_socket wakeup_;  ///< An eventfd.
   std::thread thread_;
+  const pid_t process_;
 
   // Only the client's thread uses these members.
   call_list running_;

@@ -577,6 +577,20 @@ TEST_F(OutsideClient, MovesAWatchAwayFromANodeThatReportsStale) {
   EXPECT_TRUE(seen.receive("fresh 1\nstale 1\nfresh 3\n"));
 }
 
+TEST_F(OutsideClient, RejectsACallAfterFork) {
+  // Nothing listens at this port, so the first call stays open.
+  std::unique_ptr<client> opened{new auto(client::from_addresses({"127.0.0.1:1"}, patient))};
+  const auto earlier = opened->read(visits);
+  const auto use_in_child = [&] {
+    const auto later = opened->call<tally::Add>(visits).wait();
+    std::fprintf(stderr, "%s\n", later.error_message().c_str());
+    const bool is_right = later.rejected() && earlier.wait().unknown();
+    opened.reset();
+    std::_Exit(is_right ? 0 : 1);
+  };
+  EXPECT_EXIT(use_in_child(), testing::ExitedWithCode(0), "before fork.*open a new client");
+}
+
 TEST_F(OutsideClient, ParsesEventsThatArriveByteByByte) {
   outside::event_parser parser;
   std::string parsed;

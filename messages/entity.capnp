@@ -336,6 +336,7 @@ struct ActorReply {
   reason @7 :Reason;         # With `rejection` and `unknown`.
   errorCode @5 :Text;        # With `rejection`: see rejected::code().
   hasStarted @11 :Bool;      # With `rejection`: false if no handler has seen the request.
+  isPassedOn @12 :Bool;      # True if the failure is that of a call that the handler has made.
 }
 
 struct ActorLocation {

@@ -167,6 +167,7 @@ enum Reason {
   outOfOrder @21;            # An earlier call of the same actor has failed, or a later one has run.
   unprocessable @22;         # The request exceeds a limit or has no handler. A retry does not help.
   parked @23;                # The handler has crashed a node, and is paused for this request.
+  unavailable @24;           # The handler cannot serve for now, and has changed nothing.
 }
 
 struct ReplyBatch {

@@ -25,6 +25,7 @@ endif()
 understudy_test(node_test LABEL sim FOLDERS actors/admin actors/application actors/cluster actors/node actors/testkit
                 UNIT actors/admin/http actors/admin/status actors/node/host SOURCES ${parallel_threads_source}
                 LINK understudy::client understudy::compare orders_schemas)
+target_compile_definitions(node_test PRIVATE DOCS_FOLDER="${PROJECT_SOURCE_DIR}/docs")
 understudy_test(apps_test LABEL sim FOLDERS apps UNIT apps/balance apps/cli apps/guard apps/kv/frontend apps/lab
                 SOURCES runtime/live/live_cluster.cpp PROGRAMS lab
                 LINK understudy::balance_parts understudy::guard_parts auction_schemas chat_schemas counter_schemas orders_schemas

@@ -166,22 +166,10 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
           .must_start = true};
 }
 
-/// Returns true if the actor's stop() is a coroutine, which may wait before the actor ends.
-bool stops_in_steps(const app_actor& definition) {
-  const auto& described = definition.connection ? definition.connection : definition.receiver;
-  return !definition.is_singleton() && described && described->stop.make_coroutine != nullptr;
-}
-
 /// Returns the time in which an actor on each node, or the listener of a port, must end.
-///
-/// The supervisor stops its children one after another. The actors whose stop() may wait therefore
-/// divide `actor_stop_timeout` among them, so that the node's stop does not grow with their number.
-duration drain_timeout_of(const app_actor& definition, const app& application) {
-  if (!stops_in_steps(definition)) return child_spec{}.drain_timeout;
-  const auto sharing = std::ranges::count_if(application.actors, stops_in_steps);
-  const auto share = duration{detail::actor_stop_timeout} / sharing;
-  // A connection first waits for its pending calls.
-  return definition.connection ? gateway_drain_timeout + share : share;
+duration drain_timeout_of(const app_actor& definition, const timing& times) {
+  // A connection first waits for its pending calls, and then runs its stop().
+  return definition.connection ? 2 * times.stop_timeout() : times.stop_timeout();
 }
 
 /// Returns a listener for each port of on_each_connection() for which this node has an address.
@@ -196,7 +184,7 @@ std::vector<child_spec> listener_children(const node_ptr& node, const node_plan&
           {.name = each.name,
            .start = start_with(detail::spawn_connection_listener, node, each, addresses[each.name]),
            .restart = restart::isolated,
-           .drain_timeout = drain_timeout_of(each, plan.application),
+           .drain_timeout = drain_timeout_of(each, node->timing),
            .must_start = true});
   return children;
 }
@@ -248,7 +236,7 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
       spec.children.push_back({.name = actor.name,
                                .start = start_with(actor.start, node),
                                .restart = restart::isolated,
-                               .drain_timeout = drain_timeout_of(actor, application)});
+                               .drain_timeout = drain_timeout_of(actor, node->timing)});
 
   // The connections stop before the actors that they call.
   for (auto& each : listener_children(node, *plan)) spec.children.push_back(std::move(each));
@@ -263,14 +251,14 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   return spec;
 }
 
-/// Returns the shutdown timeout of the "serving" supervisor: 8 s for the services plus the longest
-/// drain timeout of a singleton.
-duration drain_timeout_of(const node_plan& plan) {
-  constexpr seconds services_drain_timeout{8};
-  duration longest = services_drain_timeout;
-  for (const auto& each : plan.config->singletons)
-    longest = std::max<duration>(longest, each.drain_timeout + services_drain_timeout);
-  return longest;
+/// Returns the time that the program's actors may need to stop. They stop one after another, so
+/// that an actor's open requests can still call the actors that are listed before it.
+duration actors_drain_timeout_of(const node_plan& plan, const timing& times) {
+  duration total{};
+  for (const auto& each : plan.complete_config->singletons) total += each.drain_timeout;
+  for (const auto& each : plan.application.actors)
+    if (!each.is_singleton()) total += drain_timeout_of(each, times);
+  return total;
 }
 
 /// Returns the environment of the replicas of the application's services and of the metadata group.
@@ -350,12 +338,17 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
 
   // Starts after the heartbeat monitor, which it watches, and stops after the actors in "serving".
   if (const auto actors = proxied_actors(*node, *plan); !actors.empty())
-    add({.name = "actor proxy", .start = start_with(spawn_actor_proxy, node, actors)});
+    add({.name = "actor proxy",
+         .start = start_with(spawn_actor_proxy, node, actors),
+         .drain_timeout = node->timing.stop_timeout() + seconds{1}});
 
   const auto start_serving = [node, plan](caf::actor_system& system) {
     return spawn_supervisor(system, node, serving_spec(node, plan)).root;
   };
-  add({.name = "serving", .start = start_serving, .drain_timeout = drain_timeout_of(*plan)});
+  constexpr seconds services_drain_timeout{8};
+  add({.name = "serving",
+       .start = start_serving,
+       .drain_timeout = services_drain_timeout + actors_drain_timeout_of(*plan, node->timing)});
   add({.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)});
   return spec;
 }
@@ -454,6 +447,10 @@ caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
   plan->application = attach_entities(shared.application, *shared.config, *node, spans);
   describe_program(*node, plan->application.name, plan->application.version,
                    callable_services(plan->application));
+  // The actor proxy waits for this node's calls to other nodes, after all instances have stopped.
+  if (!plan->application.actors.empty())
+    node->departure->actors_drain_timeout =
+        actors_drain_timeout_of(*plan, node->timing) + node->timing.stop_timeout();
   plan->rocks = rocks_engine_if_used(*shared.config, *node);
   plan->node_table = std::make_shared<node_status_table>();
   plan->root_children = std::make_shared<child_registry>();

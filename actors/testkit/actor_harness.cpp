@@ -45,15 +45,6 @@ class log_line_recorder final : public log_sink {
   std::shared_ptr<std::vector<std::string>> lines_;
 };
 
-/// A singleton's instance that never loses its lease.
-class lone_singleton_host final : public actor_host {
- public:
-  using actor_host::actor_host;
-
- private:
-  bool drains_requests() const override { return true; }
-};
-
 /// Throws `rejected` if the key of `to` is invalid. An empty key passes: it is the address of a
 /// singleton, and the harness has no application that could tell which receivers are singletons.
 void check_address(const call_address& to) {
@@ -68,8 +59,8 @@ actor_harness::actor_harness(receiver_info receiver, std::shared_ptr<actor> obje
                              const alone_options& options)
     : receiver_(std::move(receiver)),
       node_(options.node),
-      stop_timeout_(options.is_singleton ? duration{singleton_config{}.drain_timeout}
-                                         : actor_stop_timeout),
+      stop_timeout_(options.is_singleton ? singleton_config{}.drain_timeout
+                                         : timing{}.stop_timeout()),
       simulation_(std::make_unique<simulation>(simulation_options{.nodes = {node_}},
                                                spawn_scripted_nodes)) {
   set_job_duration(options.job_duration);
@@ -131,9 +122,6 @@ caf::actor actor_harness::spawn_tested_actor(caf::actor_system& system, const no
   caf::actor spawned;
   if (socket_) {
     spawned = spawn_connection(system, context, receiver_, std::move(object), socket_, *transport);
-  } else if (options.is_singleton) {
-    spawned = system.spawn<lone_singleton_host>(context, receiver_, std::move(object),
-                                                options.start, transport);
   } else {
     spawned =
         spawn_plain_actor(system, context, receiver_, std::move(object), transport, options.start);
@@ -200,7 +188,8 @@ void actor_harness::set_reachable(const std::string& name, bool is_reachable) {
 
 void actor_harness::stop() {
   // Like a supervisor, ask the actor to stop, and kill it if it still runs after the timeout.
-  simulation_->after(stop_timeout_, [this] {
+  // A connection has that time twice: for its pending calls, and for its stop().
+  simulation_->after(socket_ ? 2 * stop_timeout_ : stop_timeout_, [this] {
     if (auto& host = simulation_->node(node_); host.running())
       host.call([&] { kill_now(tested_); });
   });
@@ -225,14 +214,21 @@ std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
     });
     return result;
   }
-  schedule_timeout(result, request.options);
+
+  // The probe and the timeout outlast the call. They must not own its reply, which could then never
+  // be poisoned (result_memory).
+  const outcome_handler complete =
+      [pending = std::make_shared<std::shared_ptr<call_state>>(result)](call_outcome&& ended) {
+        if (const auto call = std::exchange(*pending, nullptr)) call->complete(std::move(ended));
+      };
+  schedule_timeout(complete, request.options);
 
   // The probe's response, or its report of a failure, completes the call in the actor's context.
-  const auto respond = [this, result](bool is_done, const std::string& content,
-                                      const std::string& code) {
-    run_in_actor([result, is_done, content, code] {
-      result->complete(is_done ? call_outcome{.kind = outcome_kind::done, .reply = content}
-                               : call_outcome::rejected(message::Reason::FAILED, content, code));
+  const auto respond = [this, complete](bool is_done, const std::string& content,
+                                        const std::string& code) {
+    run_in_actor([complete, is_done, content, code] {
+      complete(is_done ? call_outcome{.kind = outcome_kind::done, .reply = content}
+                       : call_outcome::rejected(message::Reason::FAILED, content, code));
     });
   };
 
@@ -243,9 +239,9 @@ std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
   const auto probed = std::make_shared<probed_message>(type, body, "", respond);
 
   // If the test lets the attempt fail, the actor cannot know whether the request was executed.
-  probed->on_failure = [this, result](const std::string& text) {
-    run_in_actor([result, text] {
-      result->complete({outcome_kind::unknown, message::Reason::UNREACHABLE, text});
+  probed->on_failure = [this, complete](const std::string& text) {
+    run_in_actor([complete, text] {
+      complete({outcome_kind::unknown, message::Reason::UNREACHABLE, text});
     });
   };
   probes_.at(request.to)->receive(probed);
@@ -268,7 +264,7 @@ void actor_harness::start_watch(std::shared_ptr<watch_state> watch) {
   };
 }
 
-void actor_harness::schedule_timeout(const std::shared_ptr<call_state>& call,
+void actor_harness::schedule_timeout(const outcome_handler& complete,
                                      const submit_options& options) {
   const auto& node = *simulation_->node(node_).context();
   const auto timeout = std::chrono::duration_cast<std::chrono::milliseconds>(
@@ -279,7 +275,8 @@ void actor_harness::schedule_timeout(const std::shared_ptr<call_state>& call,
                            message::Reason::TIMED_OUT,
                            "request timed out after " + std::to_string(timeout.count()) +
                                " ms: the probe has not responded"};
-  node.ports.clock->after(timeout, tested_, task{[call, ended] { call->complete(ended); }});
+  node.ports.clock->after(timeout, tested_,
+                          task{[complete, ended] { complete(call_outcome{ended}); }});
 }
 
 // -- Running the simulation

@@ -51,7 +51,7 @@ class actor_harness final : private call_transport {
   caf::actor spawn_tested_actor(caf::actor_system& system, const node_ptr& node,
                                 std::shared_ptr<actor> object, const alone_options& options);
   /// Ends `call` after the timeout of `options`, unless the probe has responded by then.
-  void schedule_timeout(const std::shared_ptr<call_state>& call, const submit_options& options);
+  void schedule_timeout(const outcome_handler& complete, const submit_options& options);
   /// Runs `f` in the actor's context.
   void run_in_actor(std::function<void()> f);
   /// Runs `step`, which lets the simulation run, and then all that is due at the current time.

@@ -17,8 +17,7 @@ struct alone_options {
   std::vector<std::string> other_nodes = {};
   /// The virtual time that each job takes. See alone::set_job_duration().
   duration job_duration = {};
-  /// True to run the actor as a singleton, which keeps running after its stop() until its open
-  /// requests have ended, for at most the default `drain_ms`.
+  /// True to give the actor the time of a singleton for its stop, which is the default `drain_ms`.
   bool is_singleton = false;
   /// What actor::start_context() returns.
   singleton_context start = {};

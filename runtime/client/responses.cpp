@@ -118,11 +118,13 @@ attempt_result interpret_failure(const http_response& response) {
   if (status == 410 && body.getOutcome() == "cancelled")
     return {{.kind = outcome_kind::cancelled, .text = std::move(text), .code = std::move(code)}};
 
-  // Another attempt may pass, unless the cluster's program is too old for the request.
+  // Another attempt may pass, unless the cluster's program is too old for the request. A handler
+  // that is unavailable has run, and only the node knows whether it may run again.
   if (is_temporary_refusal(status, is_rejected)) {
     const auto reason = reason_in(body, Reason::UNREACHABLE);
     const bool needs_upgrade = reason == Reason::UNKNOWN_TYPE || reason == Reason::UNKNOWN_FIELD;
-    return {{outcome_kind::rejected, reason, std::move(text)}, /*is_retryable=*/!needs_upgrade};
+    const bool is_retryable = !needs_upgrade && reason != Reason::UNAVAILABLE;
+    return {{outcome_kind::rejected, reason, std::move(text)}, is_retryable};
   }
 
   // A bug in the handler would only strike again.

@@ -176,8 +176,8 @@ std::uint64_t handler_runner::run_function(const entity_run& entity, const funct
 } catch (...) {
   const auto cause = explain_exception(flow_function_label);
 
-  // Backpressure rejects the whole call, and the client retries.
-  if (series.call && cause.reason == message::Reason::OVERLOADED) throw;
+  // Backpressure and `unavailable` reject the whole call, and the client retries.
+  if (series.call && is_admission_refusal(cause.reason)) throw;
 
   // A step whose function rejects has failed, and the flow starts to undo.
   const auto due = summary_of(entity)->getFlow().getDue();

@@ -74,6 +74,7 @@ struct node_departure {
 
   bool gives_notice = false;            ///< True with the option `--stop-wait`.
   std::atomic<bool> is_leaving{false};  ///< True if `gives_notice`, and the node is being removed.
+  duration actors_drain_timeout{};      ///< How much the program's plain actors may delay a stop.
   std::atomic<std::int64_t> stopping_since_ms{0};  ///< The cluster time of the stop request, or 0.
 
   /// Returns true if the clients should use other nodes.

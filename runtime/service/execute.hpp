@@ -9,10 +9,10 @@
 /// that record. So is a write to a reserved key, and a handler that exceeds its limits
 /// (request_budget.hpp).
 ///
-/// If a handler throws, the request is rejected. An exception other than `rejected` is an internal
-/// error, whose text goes to the log and not to the client. One exception type, `state_failure`,
-/// propagates to the caller instead. That type means that the record store is unreadable and the
-/// replica must be reopened.
+/// If a handler throws, the request is rejected. An exception other than `rejected` or
+/// `unavailable` is an internal error, whose text goes to the log and not to the client. One
+/// exception type, `state_failure`, propagates to the caller instead. That type means that the
+/// record store is unreadable and the replica must be reopened.
 
 #include <understudy/service.hpp>
 

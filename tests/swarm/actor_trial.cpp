@@ -6,6 +6,7 @@
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
 #include "tests/support/outside_call.hpp"
+#include "tests/swarm/application.hpp"
 #include "tests/swarm/call_bursts.hpp"
 #include "tests/swarm/porter.hpp"
 
@@ -335,6 +336,7 @@ void actor_trial::check_chores() {
 std::string actor_trial::find_wrong_outcome(std::uint64_t id, const sent_chore& sent) const {
   const auto& trace = ledger_.chores[id];
   if (trace.executors.size() > 1 && sent.actor != "deputy") return "a call is executed twice";
+  if (fails_after_calls(sent.act)) return find_false_rejection(id, sent);
   if (sent.result.outcome() == outcome_kind::rejected && !trace.executors.empty() &&
       sent.result.error_code() != "asked_for")
     return "a rejected call is executed";
@@ -347,12 +349,24 @@ std::string actor_trial::find_wrong_outcome(std::uint64_t id, const sent_chore& 
              : "a call has the reply of another instance";
 }
 
+/// Checks that a chore has changed no entity if it has ended as unavailable, or with a rejection
+/// that it has passed on.
+std::string actor_trial::find_false_rejection(std::uint64_t id, const sent_chore& sent) const {
+  if (sent.result.done()) return "a call is done although its handler has failed";
+  if (!sent.result.rejected() || ledger_.chores[id].executors.empty()) return {};
+  const auto stored =
+      cluster_.client(cluster_.members().front()).read(ref<tally>{tally_key_of(id)});
+  (void)cluster_.world().run_until([&] { return stored.completed(); },
+                                   2 * cluster_.config().timing.request_timeout);
+  return stored.done() && stored.exists() ? "a rejected call has changed an entity" : "";
+}
+
 /// Checks an idempotent call in a calm cluster, where only the end of an instance repeats a call.
 std::string actor_trial::find_wrong_repetition(std::uint64_t id, const sent_chore& sent) const {
   if (*sent.ended_at > sent.deadline + slack()) return "a call outlasts its timeout";
   const auto& executors = ledger_.chores[id].executors;
-  if (executors.size() > 1 && sent.act == Chore::Act::THROW_IN_HANDLER)
-    return "a call is repeated although its handler has thrown";
+  if (ledger_.chores[id].exception_count > 1) return "a call is repeated although it has thrown";
+  if (fails_after_calls(sent.act)) return {};  // An unavailable instance passes the call on.
   for (std::size_t i = 0; i + 1 < executors.size(); ++i)
     if (ledger_.lives[executors[i]].ended_at.value_or(duration::max()) > *sent.ended_at)
       return "a call is repeated although its instance still runs";
@@ -388,7 +402,8 @@ std::string actor_trial::find_untimely_outcome(std::uint64_t id, const sent_chor
   const auto known_at = trace.answered_at.value_or(gone_at);
   if (ended_at - slack() > known_at) return "a call waits although its outcome is known";
   if (is_early && ended_at < known_at) return "a timeout is cut";
-  const bool has_answer = trace.answered_at && sent.act != Chore::Act::DROP_RESPONDER;
+  const bool has_answer =
+      trace.answered_at && sent.act != Chore::Act::DROP_RESPONDER && !fails_after_calls(sent.act);
   return has_answer && is_early && sent.result.outcome() == outcome_kind::unknown
              ? "a reply is lost"
              : "";

@@ -69,6 +69,7 @@ class actor_trial {
   bool has_given_way(const std::string& node, std::size_t end, duration lifetime_max) const;
   void check_chores();
   std::string find_wrong_outcome(std::uint64_t id, const sent_chore& sent) const;
+  std::string find_false_rejection(std::uint64_t id, const sent_chore& sent) const;
   std::string find_wrong_repetition(std::uint64_t id, const sent_chore& sent) const;
   std::string find_untimely_outcome(std::uint64_t id, const sent_chore& sent) const;
   // Drills

@@ -95,12 +95,40 @@ coroutine<std::uint64_t> chore_actor::take_steps(Chore::Reader chore) {
   check_alive();
   co_await start_job(chore.getId(), {}, false);
   check_alive();
-  if (chore.getAct() == Chore::Act::THROW_IN_COROUTINE) throw_as_planned();
+  if (chore.getAct() == Chore::Act::THROW_IN_COROUTINE) fail_actor(chore.getId());
   if (chore.getAct() == Chore::Act::REJECT_IN_COROUTINE) {
     record_answer(chore.getId());
     throw rejected{"the chore asks for a rejection", "asked_for"};
   }
   co_return chore.getId();
+}
+
+call_result<Total> chore_actor::add_to_tally(std::uint64_t chore, Job::Ending ending) {
+  return call<Add>(ref<tally>{tally_key_of(chore)}, [ending](Add::Builder add) {
+    add.initJob().setEnding(ending);
+    add.setAmount(1);
+  });
+}
+
+coroutine<> chore_actor::fail_after_calls(Chore::Reader chore, responder<Total> caller) {
+  const auto id = chore.getId();
+  const auto first = id % 3 == 0 ? call<Get>(ref<tally>{tally_key_of(id)})
+                                 : add_to_tally(id, Job::Ending::SUCCEED);
+  if (id % 3 != 2) co_await first;
+  if (chore.getAct() == Chore::Act::UNAVAILABLE) {
+    record_answer(id);
+    throw unavailable{"the chore asks for that"};
+  }
+
+  const auto refused = add_to_tally(id, Job::Ending::REJECT);
+  const auto pass_on = [this, id, caller](const call_result<Total>& ended) {
+    record_answer(id);
+    caller.reply(ended.reply());
+  };
+  if (chore.getAct() == Chore::Act::PASS_ON_FROM_CALLBACK)
+    refused.then(pass_on);
+  else
+    pass_on(co_await refused);
 }
 
 coroutine<> chore_actor::on(Chore::Reader chore, responder<Total> caller) {
@@ -120,7 +148,7 @@ coroutine<> chore_actor::on(Chore::Reader chore, responder<Total> caller) {
   const auto finish = [this, id, act, caller] {
     if (act == Chore::Act::THROW_IN_HANDLER || act == Chore::Act::THROW_IN_TIMER ||
         act == Chore::Act::THROW_IN_CALL)
-      throw_as_planned();
+      fail_actor(id);
     record_answer(id);
     caller.reply([&](auto out) { out.setValue(static_cast<std::int64_t>(index_.value_or(0))); });
   };
@@ -139,6 +167,9 @@ coroutine<> chore_actor::on(Chore::Reader chore, responder<Total> caller) {
     case Chore::Act::REJECT:
       record_answer(id);
       throw rejected{"the chore asks for a rejection", "asked_for"};
+    case Chore::Act::UNAVAILABLE:
+    case Chore::Act::PASS_ON_REJECTION:
+    case Chore::Act::PASS_ON_FROM_CALLBACK: co_await fail_after_calls(chore, caller); break;
     case Chore::Act::DROP_RESPONDER: record_answer(id); break;
     case Chore::Act::REPLY_FROM_TIMER:
     case Chore::Act::THROW_IN_TIMER: after(length, while_alive("a timer", finish)); break;
@@ -169,6 +200,11 @@ void chore_actor::on(Job::Reader job, responder<Total> caller) {
   planned.starts.push_back({*index_, ++ledger_->turn_count});
   if (planned.action == burst_call::kind::reject) throw rejected{"the job asks for a rejection"};
   after(planned.reply_delay, [caller] { caller.reply(); });
+}
+
+void chore_actor::fail_actor(std::uint64_t chore) {
+  if (life() != nullptr) ++ledger_->chores[chore].exception_count;
+  throw_as_planned();
 }
 
 void chore_actor::record_answer(std::uint64_t id) {

@@ -23,6 +23,14 @@ inline constexpr const char* planned_exception = "failing on purpose";
 
 inline constexpr duration slow_chore_time = std::chrono::milliseconds{5};
 
+/// Returns true if a chore with `act` may change the entity tally_key_of(), and then fails.
+constexpr bool fails_after_calls(Chore::Act act) {
+  return act >= Chore::Act::UNAVAILABLE;
+}
+inline std::string tally_key_of(std::uint64_t chore) {
+  return "chore" + std::to_string(chore);
+}
+
 /// One object of a plain actor.
 struct actor_life {
   std::string actor;
@@ -46,6 +54,7 @@ struct chore_trace {
   /// When the executor has replied, rejected the chore, or dropped its responder.
   std::optional<duration> answered_at;
   duration started_at{};
+  int exception_count = 0;  ///< How often it has failed an actor, apart from its jobs.
   std::optional<duration> job_started_at;  ///< Only for a job that belongs to the request.
 };
 
@@ -148,7 +157,10 @@ class chore_actor : public recorded_actor {
  private:
   /// Waits for a call, a pause and a job. Returns the id of `chore`, or ends as the chore asks.
   coroutine<std::uint64_t> take_steps(Chore::Reader chore);
+  coroutine<> fail_after_calls(Chore::Reader chore, responder<Total> caller);
+  call_result<Total> add_to_tally(std::uint64_t chore, Job::Ending ending);
   call_result<Total> idle(Chore::Reader chore);
+  [[noreturn]] void fail_actor(std::uint64_t chore);
   void record_answer(std::uint64_t id);
   /// Starts a job on behalf of the open request `chore`, or one that must run in any case.
   job_result<std::monostate> start_job(std::optional<std::uint64_t> chore, duration length,

@@ -86,6 +86,10 @@ struct Chore {
     throwInCoroutine @12;
     jobFromTimer @13;
     jobAfterReply @14;
+    # These first read an entity, write it, or leave a write open, depending on the chore's id.
+    unavailable @15;
+    passOnRejection @16;
+    passOnFromCallback @17;
   }
 }
 struct Idle { millis @0 :UInt32; }

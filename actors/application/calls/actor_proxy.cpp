@@ -49,6 +49,11 @@ attempt_outcome read_actor_outcome(message::ActorReply::Reader reply) {
                       reply.isUnknown() ? reply.getUnknown().cStr() : ""};
 }
 
+answer_source read_answer_source(message::ActorReply::Reader reply) {
+  if (reply.getIsPassedOn()) return answer_source::callee;
+  return reply.getHasStarted() ? answer_source::handler : answer_source::host;
+}
+
 class actor_proxy final : public node_actor {
  public:
   actor_proxy(caf::actor_config& config, node_ptr context, std::vector<proxied_actor> actors)
@@ -113,14 +118,13 @@ class actor_proxy final : public node_actor {
         {outcome_kind::rejected, message::Reason::STOPPING, "the node is not serving"});
   }
 
-  void end_request(const attempt_id& attempt, attempt_outcome&& outcome, bool has_started) {
+  void end_request(const attempt_id& attempt, attempt_outcome&& outcome, answer_source source) {
     if (!calls_) return;
     // A caller on this node needs no frame, and its request cannot be repeated.
-    if (attempt.node == node().id)
-      return calls_->on_answer(attempt, std::move(outcome), has_started);
+    if (attempt.node == node().id) return calls_->on_answer(attempt, std::move(outcome), source);
 
     // The reply may be lost, so keep it for a repetition of the request.
-    executions_.complete(attempt, send_reply(attempt, outcome, has_started), now());
+    executions_.complete(attempt, send_reply(attempt, outcome, source), now());
     schedule_expiry();
   }
 
@@ -135,7 +139,7 @@ class actor_proxy final : public node_actor {
   /// Starts a graceful shutdown, which ends when no call is pending or on its way, or at the
   /// timeout.
   void begin_drain() {
-    after(gateway_drain_timeout, [this] { quit(); });
+    after(node().timing.stop_timeout(), [this] { quit(); });
     for (const auto each : spreading_nodes_) send_empty<message::ActorFlush>(each);
     calls_->stop();
     quit_if_drained();
@@ -156,7 +160,7 @@ class actor_proxy final : public node_actor {
 
   void on_reply(message::ActorReply::Reader reply, const understudy::sender&) {
     calls_->on_answer({node().id, reply.getStart(), reply.getSlot(), reply.getId()},
-                      read_actor_outcome(reply), reply.getHasStarted());
+                      read_actor_outcome(reply), read_answer_source(reply));
   }
 
   void on_location(message::ActorLocation::Reader location, const understudy::sender& from) {
@@ -204,7 +208,7 @@ class actor_proxy final : public node_actor {
     switch (executions_.admit(attempt, request.getReceiverStart(), deadline)) {
       case execution_table::attempt_state::unseen: {
         // The copy with the body is lost or late, so the caller must start another attempt.
-        if (!request.hasBody()) return end_request(attempt, std::nullopt, /*has_started=*/false);
+        if (!request.hasBody()) return end_request(attempt, std::nullopt, answer_source::host);
         auto delivered = std::make_shared<actor_request>(handle(), attempt, at, deadline, f);
         // Only an outside client can disconnect, and so shorten the deadline of a running request.
         if (delivered->user() != 0) executions_.request_of(attempt) = delivered;
@@ -230,11 +234,12 @@ class actor_proxy final : public node_actor {
       lost.reason = message::Reason::SESSION_EXPIRED;
       lost.text = "node " + node().name + " has restarted since the request was sent";
     }
-    send_reply(attempt, lost, /*has_started=*/true);
+    send_reply(attempt, lost, answer_source::handler);
   }
 
   /// Sends the outcome of `attempt` to the caller's node, and returns the frame for repetitions.
-  frame send_reply(const attempt_id& attempt, const attempt_outcome& outcome, bool has_started) {
+  frame send_reply(const attempt_id& attempt, const attempt_outcome& outcome,
+                   answer_source source) {
     // A reply that was too large to store may still be on its way when a repeated request is
     // answered with "unknown". That answer must not overtake the real reply.
     auto head = proxy_envelope(node());
@@ -247,7 +252,8 @@ class actor_proxy final : public node_actor {
           out.setStart(attempt.start);
           out.setSlot(attempt.slot);
           out.setId(attempt.number);
-          out.setHasStarted(has_started);
+          out.setHasStarted(source != answer_source::host);
+          out.setIsPassedOn(source == answer_source::callee);
           write_actor_outcome(out, outcome);
         },
         header_words + content_bytes / sizeof(capnp::word));
@@ -324,8 +330,8 @@ void start_actor_call(const caf::actor& proxy, const std::string& actor,
 }
 
 void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
-                       attempt_outcome&& outcome, bool has_started) {
-  actor_proxy::of(proxy).end_request(attempt, std::move(outcome), has_started);
+                       attempt_outcome&& outcome, answer_source source) {
+  actor_proxy::of(proxy).end_request(attempt, std::move(outcome), source);
 }
 
 caf::actor spawn_actor_proxy(caf::actor_system& system, const node_ptr& node,

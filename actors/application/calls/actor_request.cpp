@@ -1,6 +1,7 @@
 #include "actors/application/calls/actor_request.hpp"
 
 #include "runtime/caf/post.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <exception>
 #include <utility>
@@ -8,6 +9,13 @@
 #include "messages/entity.capnp.h"
 
 namespace understudy {
+
+namespace {
+
+constexpr const char* failed_actor_text =
+    "the actor has failed before replying; the log of its node has the cause";
+
+}  // namespace
 
 actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
                              time_point deadline, std::uint64_t type,
@@ -43,17 +51,16 @@ actor_request::~actor_request() {
     finish(std::nullopt);
   } else if (phase_ == phase::started) {
     // The handler may have acted, and nobody is left who could reply.
-    const auto* text =
-        std::uncaught_exceptions() > 0
-            ? "the actor has failed before replying; the log of its node has the cause"
-            : "the actor has dropped the request without replying";
-    finish(call_outcome{outcome_kind::unknown, message::Reason::NONE, text});
+    finish(call_outcome{outcome_kind::unknown, message::Reason::NONE,
+                        std::uncaught_exceptions() > 0
+                            ? failed_actor_text
+                            : "the actor has dropped the request without replying"});
   }
 }
 
 request_body actor_request::start(std::function<void()> on_end) {
   on_end_ = std::move(on_end);
-  has_started_ = true;
+  source_ = answer_source::handler;
   phase_.store(phase::started, std::memory_order_relaxed);
   return std::move(body_);
 }
@@ -65,21 +72,66 @@ bool actor_request::mark_ended(const attempt_outcome& outcome) {
   return seen <= phase::started && phase_.compare_exchange_strong(seen, last);
 }
 
-void actor_request::finish(attempt_outcome&& outcome) {
+void actor_request::finish(attempt_outcome&& outcome, answer_source source) {
   if (!mark_ended(outcome)) return;
   // This may be any thread, or the inside of a handler, so the proxy learns the outcome by a task.
   const auto proxy = std::move(proxy_);
-  post(proxy, task{[proxy, attempt = attempt_, ended = std::move(outcome),
-                    has_started = has_started_]() mutable {
-         end_actor_request(proxy, attempt, std::move(ended), has_started);
+  post(proxy, task{[proxy, attempt = attempt_, ended = std::move(outcome), source]() mutable {
+         end_actor_request(proxy, attempt, std::move(ended), source);
        }});
   if (on_end_) on_end_();
 }
 
 void actor_request::finish_on_loop(attempt_outcome&& outcome) {
   if (!mark_ended(outcome)) return;
-  end_actor_request(proxy_, attempt_, std::move(outcome), has_started_);
+  end_actor_request(proxy_, attempt_, std::move(outcome), source_);
   if (on_end_) on_end_();
+}
+
+// -- Failures. The table in docs/reference/actors.md has a row for each case.
+
+bool actor_request::end_by_expected_failure() {
+  try {
+    throw;
+  } catch (const call_failure& failed) {
+    pass_on(failed.outcome());
+  } catch (const unavailable& refusal) {
+    refuse(
+        {outcome_kind::rejected, message::Reason::UNAVAILABLE, cut_rejection_text(refusal.what())});
+  } catch (const inner_rejection& of_job) {
+    refuse({outcome_kind::rejected, of_job.reason, of_job.what()});
+  } catch (const rejected&) {
+    // The program vouches for its own rejection. It may have undone what its calls have changed.
+    const auto cause = rejection_from_exception();
+    finish(call_outcome::rejected(cause.reason, cause.text, cause.code));
+  } catch (...) {
+    return false;
+  }
+  return true;
+}
+
+void actor_request::end_by_bug() {
+  finish(call_outcome{outcome_kind::unknown, message::Reason::INTERNAL_ERROR, failed_actor_text});
+}
+
+void actor_request::pass_on(const call_outcome& failed) {
+  // Most reasons would be false of this instance. STOPPING, for example, would make the caller's
+  // node forget the instance, and repeat the call.
+  constexpr int service_unavailable = 503;
+  auto own = call_outcome::rejected(failed.reason, failed.text, failed.code);
+  if (failed.kind != outcome_kind::rejected)
+    own = {outcome_kind::unknown,
+           is_handler_bug(failed.reason) ? failed.reason : message::Reason::NONE, failed.text};
+  else if (http_status_of(failed.kind, failed.reason) >= service_unavailable)
+    own.reason = message::Reason::UNAVAILABLE;
+  finish(truthful(std::move(own)), answer_source::callee);
+}
+
+/// Suppose that a handler takes an item from the stock, and then the payment is rejected. Its
+/// caller must not hear that nothing has happened, or it would try again, and take a second item.
+call_outcome actor_request::truthful(call_outcome failure) const {
+  if (failure.kind != outcome_kind::rejected || !may_have_effects()) return failure;
+  return {outcome_kind::unknown, message::Reason::NONE, std::move(failure.text)};
 }
 
 }  // namespace understudy

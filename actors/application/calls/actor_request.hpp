@@ -7,6 +7,8 @@
 /// for the next instance. A request whose responder is dropped ends as unknown.
 
 #include "messages/frame.hpp"
+#include "runtime/core/calls/answer_source.hpp"
+#include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/outcome.hpp"
 #include "runtime/core/calls/running_work.hpp"
 #include "runtime/core/time.hpp"
@@ -36,15 +38,19 @@ struct attempt_id {
 using attempt_outcome = std::optional<call_outcome>;
 
 /// Tells the actor proxy `proxy` the outcome of `attempt`. Call on the event loop.
-/// `has_started` is false if the instance has refused the attempt before actor_request::start().
 void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
-                       attempt_outcome&& outcome, bool has_started);
+                       attempt_outcome&& outcome, answer_source source);
 
 /// The body of a request, and the message that contains it.
 using request_body = std::pair<capnp::AnyPointer::Reader, std::shared_ptr<void>>;
 
-class actor_request {
+class actor_request final : public detail::running_request {
  public:
+  /// Returns the request on whose behalf this thread runs, or null.
+  static std::shared_ptr<actor_request> current() {
+    return std::static_pointer_cast<actor_request>(detail::request_scope::current());
+  }
+
   /// Creates the request of a caller on this node.
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
                 std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body, std::uint32_t user,
@@ -71,18 +77,27 @@ class actor_request {
   /// Returns the time from which no handler starts, so that a reply or a rejection comes in time.
   time_point start_limit() const { return deadline_ - (deadline_ - arrived_at_) / 10; }
   bool is_open() const { return phase_ <= phase::started; }
-  bool is_done() const { return phase_ == phase::done; }
+  bool is_done() const override { return phase_ == phase::done; }
   /// Marks the request as possibly executed, and hands over its body, which a responder must not
   /// keep in memory. finish() calls `on_end`.
   request_body start(std::function<void()> on_end);
   /// Reports `outcome` to the proxy, unless the request has already ended. Thread-safe.
-  void finish(attempt_outcome&& outcome);
+  void finish(attempt_outcome&& outcome) { finish(std::move(outcome), source_); }
   /// Like finish(), but saves a message. Call on the event loop, outside the handler.
   void finish_on_loop(attempt_outcome&& outcome);
+  /// Ends the request with the rejection `cause`, or as unknown if that would not be true.
+  void refuse(call_outcome cause) { finish(truthful(std::move(cause))); }
+  /// Ends the request with the outcome `failed` of one of its calls.
+  void pass_on(const call_outcome& failed);
+
+  bool end_by_expected_failure() override;
+  void end_by_bug() override;
 
  private:
   enum class phase : unsigned char { unread, started, done, failed };
 
+  call_outcome truthful(call_outcome failure) const;
+  void finish(attempt_outcome&& outcome, answer_source source);
   /// Returns false if the request has already ended.
   bool mark_ended(const attempt_outcome& outcome);
 
@@ -96,7 +111,7 @@ class actor_request {
   request_body body_;
   std::function<void()> on_end_;
   std::atomic<phase> phase_{phase::unread};
-  bool has_started_ = false;  ///< Unlike `phase_`, outlasts the end of the request.
+  answer_source source_ = answer_source::host;  ///< Who would answer now.
   time_point arrived_at_;
 };
 

@@ -105,12 +105,12 @@ bool instance_pool::has_candidate(const spread_call& call, time_point now) {
 
 // -- Outcomes
 
-void instance_pool::record_outcome(node_id at, const call_outcome& outcome, time_point now) {
+void instance_pool::record_outcome(node_id at, const call_outcome& outcome, answer_source source,
+                                   time_point now) {
   auto* instance = targets_.find(at);
   // The node has left the view since the attempt began.
   if (instance == nullptr) return;
-  // A handler that rejects a request is working, so only other failures count toward an ejection.
-  if (outcome.kind == outcome_kind::done || is_handler_rejection(outcome.reason)) {
+  if (!counts_toward_ejection(outcome, source)) {
     instance->health.record_success();
     instance->handled_calls.add(now);
   } else if (targets_.record_failure(*instance, now)) {

@@ -39,8 +39,12 @@ class instance_pool {
   /// Returns true if an instance runs that has not refused `call`.
   bool has_candidate(const spread_call& call, time_point now);
 
+  /// Returns false if the retry budget allows no further attempt now.
+  bool try_take_retry_token(time_point now) { return budget_.try_withdraw(now); }
+
   /// Records the outcome of an attempt at the node `at`. Failures may eject the instance.
-  void record_outcome(node_id at, const call_outcome& outcome, time_point now);
+  void record_outcome(node_id at, const call_outcome& outcome, answer_source source,
+                      time_point now);
 
   /// Returns true if `at` is suspected of failure, or does not hear this node.
   bool is_unreachable(node_id at);

@@ -166,6 +166,10 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   if (now >= deadline_of(waiting)) return;
   const auto* instance = waiting.spread ? waiting.to.pool->choose(*waiting.spread, now)
                                         : waiting.to.instances.find(waiting.node, now);
+  // An instance that has stopped with this node will not come back.
+  const bool is_node_stopping = node().departure->stopping_since_ms != 0;
+  if (instance == nullptr && waiting.node == node().id && is_node_stopping)
+    return fail(waiting, message::Reason::STOPPING, "the node is shutting down");
   if (instance == nullptr || suspected_.contains(instance->node)) return;
 
   // A call must not overtake an earlier call of its actor, which still waits or has gone elsewhere.
@@ -244,7 +248,7 @@ void outgoing_calls::transmit(call& pending, time_point now) {
   constexpr auto no_room = "the request is too large, or the link to its node is full";
   if (pending.spread && error == errc::overloaded)
     return on_spread_answer(pending, {outcome_kind::rejected, message::Reason::OVERLOADED, no_room},
-                            /*has_started=*/false);
+                            answer_source::host);
   if (pending.spread) return on_undelivered(pending);
   // Any other call waits until the link is up, unless the link has no room for it.
   pending.sent.reset();
@@ -298,13 +302,13 @@ void outgoing_calls::cancel(std::uint64_t caller) {
 }
 
 void outgoing_calls::on_answer(const attempt_id& attempt, attempt_outcome&& outcome,
-                               bool has_started) {
+                               answer_source source) {
   // Ignore an answer to an earlier process, to a call that has ended, or to an abandoned attempt.
   if (attempt.start != start_ || attempt.slot >= slots_.size()) return;
   auto& pending = slots_[attempt.slot];
   if (!pending || !pending->sent || pending->sent->number != attempt.number) return;
   if (!outcome) return on_undelivered(*pending);
-  if (pending->spread) return on_spread_answer(*pending, std::move(*outcome), has_started);
+  if (pending->spread) return on_spread_answer(*pending, std::move(*outcome), source);
   finish(*pending, std::move(*outcome));
 }
 
@@ -400,18 +404,19 @@ void outgoing_calls::abandon() {
 
 /// Handles the outcome of an attempt of a spread call, which either ends the call, or sends it on
 /// to another instance.
-void outgoing_calls::on_spread_answer(call& pending, call_outcome&& outcome, bool has_started) {
+void outgoing_calls::on_spread_answer(call& pending, call_outcome&& outcome, answer_source source) {
   const auto now = proxy_.now();
   const auto at = pending.sent->instance.node;
   auto& pool = *pending.to.pool;
-  pool.record_outcome(at, outcome, now);
-  switch (effect_of_answer(*pending.spread, outcome, has_started)) {
+  pool.record_outcome(at, outcome, source, now);
+  switch (effect_of_answer(*pending.spread, outcome, source)) {
     case answer_effect::ends_call: break;
     case answer_effect::goes_on:
       // The instance has refused the call without executing it, so another one may take it.
       pending.spread->refused_by.push_back(at);
       // If all instances are overloaded, the caller must learn of it now, and slow down.
       if (!has_time_for_attempt(pending, now) || !pool.has_candidate(*pending.spread, now)) break;
+      if (source == answer_source::callee && !pool.try_take_retry_token(now)) break;
       pending.sent.reset();
       return try_send(pending, now);
     case answer_effect::repeats:
@@ -592,7 +597,8 @@ void outgoing_calls::time_out(call& pending) {
       "request timed out after " + timeout + ": " + describe_receiver(pending) + " did not reply"};
   // The timeouts of an impatient client say nothing about the instance.
   if (pending.spread && pending.timeout >= node().timing.request_timeout)
-    pending.to.pool->record_outcome(pending.sent->instance.node, silence, proxy_.now());
+    pending.to.pool->record_outcome(pending.sent->instance.node, silence, answer_source::handler,
+                                    proxy_.now());
   finish(pending, std::move(silence));
 }
 

@@ -48,7 +48,7 @@ class outgoing_calls {
   /// Lets no work start for the call of the outside client `caller`, which has disconnected.
   void cancel(std::uint64_t caller);
   /// Handles the answer to an attempt. Ignores an attempt that is not pending.
-  void on_answer(const attempt_id& attempt, attempt_outcome&& outcome, bool has_started);
+  void on_answer(const attempt_id& attempt, attempt_outcome&& outcome, answer_source source);
   /// Handles an ActorLocation.
   void on_location(std::string_view actor, actor_location instance, bool is_live);
   void on_node_status(const node_status_changed& change);
@@ -120,7 +120,7 @@ class outgoing_calls {
   void query(node_id other);
   void forget_instance(receiver& of, node_id at);
   void on_undelivered(call& pending);
-  void on_spread_answer(call& pending, call_outcome&& outcome, bool has_started);
+  void on_spread_answer(call& pending, call_outcome&& outcome, answer_source source);
   bool has_time_for_attempt(const call& pending, time_point now) const;
   bool may_repeat(const call& pending, time_point now) const;
   void repeat(call& pending, time_point now);

@@ -4,6 +4,7 @@
 // 2. admit() runs it at once, or queues it in the node's request_scheduler.
 // 3. handle_request() checks its order, its deadline and the limits, and calls the handler.
 // 4. run_step() turns the handler's reply or exception into the outcome.
+// 5. expire_handlers() ends a coroutine that has long outlived its request.
 //
 // A handler that is a coroutine runs in several *steps*, from one suspension to the next. The last
 // section of the file starts, stops and destroys the object. Code is *blamed* on a request or on
@@ -19,6 +20,7 @@
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/execute.hpp"
 
+#include <bit>
 #include <utility>
 
 namespace understudy::detail {
@@ -108,6 +110,11 @@ void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
   if (is_starting_ && (is_ready() || has_answered)) announce(/*is_live=*/true);
 }
 
+void actor_host::after_message() {
+  const std::size_t bytes = scope_.lifetime().coroutine_bytes;
+  if (bytes != coroutine_memory_.bytes()) coroutine_memory_.set(bytes);
+}
+
 // CAF handles a kill without this function.
 void actor_host::on_exit_request(caf::exit_msg& exit) {
   if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
@@ -165,6 +172,20 @@ deferred_reply make_deferred_reply(std::shared_ptr<actor_request> request, std::
   };
 }
 
+void report_expiry(const node_context& node, const char* handler) {
+  auto expired = node.metrics->make_counter(
+      "understudy_expired_handlers_total",
+      "Coroutines of plain actors that were ended long after the timeout of their requests",
+      {{"handler", handler}});
+  expired.add();
+  // Clients could flood the log, so it gets a line only when the total reaches a power of two.
+  if (const auto total = static_cast<std::uint64_t>(expired.value()); std::has_single_bit(total))
+    node.ports.log->write(severity::warning, "handler_expired",
+                          {{"handler", handler},
+                           {"total", total},
+                           {"reason", "its request has timed out; spawn() work that must go on"}});
+}
+
 }  // namespace
 
 /// The reply of one handler, which is built in the string that its outcome will own.
@@ -184,16 +205,23 @@ class actor_host::handler_stack final : public coroutine_stack {
     // root has a size.
     (void)reply_.message.getRoot<capnp::AnyPointer>();
   }
-  ~handler_stack() noexcept override { host_.suspended_.remove(charged_bytes_); }
+  ~handler_stack() noexcept override {
+    if (!place_) return;
+    host_.scope_.lifetime().coroutine_bytes -= charged_bytes_;
+    host_.suspended_handlers_.erase(*place_);
+  }
 
   capnp::MessageBuilder& reply() { return reply_.message; }
-  /// Counts the memory of the suspended handler, which stays even after its caller has left.
-  void charge_memory() {
+  /// Returns the time from which the handler must not continue.
+  time_point expiry() const { return request_->deadline() + host_.node().timing.request_timeout; }
+  /// Lists the handler as suspended, and counts its memory, which stays after its caller has left.
+  void on_first_suspension() {
+    place_ = host_.suspended_handlers_.insert(host_.suspended_handlers_.end(), this);
     const auto frame_bytes = request_->frame_bytes();
     const auto local_words = frame_bytes == 0 ? body_.first.targetSize().wordCount : 0;
     charged_bytes_ = sizeof(actor_request) + frame_bytes +
                      (local_words + reply_.message.sizeInWords()) * sizeof(capnp::word);
-    host_.suspended_.add(charged_bytes_);
+    host_.scope_.lifetime().coroutine_bytes += charged_bytes_;
   }
   void run_step(kj::FunctionParam<void()> step) override {
     // A nested step is part of the outer one, whose budget and handling of exceptions cover it.
@@ -208,11 +236,18 @@ class actor_host::handler_stack final : public coroutine_stack {
   using coroutine_stack::has_root_ended;
 
  private:
+  void on_cancelled() override {
+    report_expiry(host_.node(), handler_.label);
+    request_->finish(call_outcome{outcome_kind::unknown, message::Reason::TIMED_OUT,
+                                  "the handler has been ended, long after its request's timeout"});
+  }
+
   actor_host& host_;
   std::shared_ptr<actor_request> request_;
   request_body body_;
   const handler_info& handler_;
   reply_buffer reply_;
+  std::optional<std::list<handler_stack*>::iterator> place_;
   std::size_t charged_bytes_ = 0;
   bool is_in_step_ = false;
 };
@@ -232,9 +267,10 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     return request->finish(
         call_outcome{outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
                      receiver_.name + " on " + node().name + " has no handler for the request"});
-  // A suspended handler keeps its request in memory. Such requests may take half of the memory
-  // limit, so that the services keep the other half.
-  if (handler->is_coroutine && suspended_.bytes() > suspended_.limit() / 2)
+  // A suspended handler keeps its request and its results in memory. These may take half of the
+  // memory limit, so that the services keep the other half.
+  if (handler->is_coroutine && !suspended_handlers_.empty() &&
+      scope_.lifetime().coroutine_bytes > coroutine_memory_.limit() / 2)
     return request->finish(
         call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
                      receiver_.name + " on " + node().name + " has too many suspended handlers"});
@@ -266,8 +302,9 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     // The request, its body and its reply must outlive this function, so they move to the heap.
     const auto stack = std::make_shared<handler_stack>(*this, request, body, *handler);
     stack->run_step([&] { stack->start(*invoke(stack->reply())); });
-    if (!stack->has_root_ended()) stack->charge_memory();
-    return;
+    if (stack->has_root_ended()) return;
+    stack->on_first_suspension();
+    return schedule_expiry(at + node().timing.request_timeout);
   }
   reply_buffer reply;
   run_step(*request, body, *handler, reply, [&] {
@@ -298,14 +335,17 @@ void actor_host::run_step(actor_request& request, const request_body& body,
     outcome.emplace().reply = std::move(reply.bytes);
     outcome->kind = outcome_kind::done;
   } catch (...) {
-    const auto cause = rejection_from_handler(node(), handler.label, handler.request, body.first);
-    const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
     // A rejection promises that nothing has changed. If a bug or a limit has stopped the handler
     // halfway, the object keeps the changes so far, so the outcome is unknown.
-    request.finish(is_bug || budget->has_stopped()
-                       ? call_outcome{outcome_kind::unknown, cause.reason, cause.text}
-                       : call_outcome::rejected(cause.reason, cause.text, cause.code));
-    if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
+    if (budget->has_stopped() || !request.end_by_expected_failure()) {
+      const auto cause = rejection_from_handler(node(), handler.label, handler.request, body.first);
+      const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
+      if (is_bug || budget->has_stopped())
+        request.finish(call_outcome{outcome_kind::unknown, cause.reason, cause.text});
+      else
+        request.refuse({outcome_kind::rejected, cause.reason, cause.text});
+      if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
+    }
     has_answered = true;
     return;
   }
@@ -318,6 +358,34 @@ void actor_host::run_step(actor_request& request, const request_body& body,
     request.finish(std::move(outcome));
   else
     request.finish_on_loop(std::move(outcome));
+}
+
+/// One timer serves all handlers. It is never more than a request timeout away, so no handler that
+/// starts meanwhile can expire before it.
+void actor_host::schedule_expiry(time_point due) {
+  if (std::exchange(is_expiry_scheduled_, true)) return;
+  after(due - now(), [this] {
+    is_expiry_scheduled_ = false;
+    expire_handlers();
+  });
+}
+
+void actor_host::expire_handlers() {
+  const auto at = now();
+  auto next = at + node().timing.request_timeout;
+  // The destructors of one handler's variables may resume and end other handlers.
+  std::vector<std::shared_ptr<handler_stack>> overdue;
+  for (auto* each : suspended_handlers_) {
+    if (each->expiry() <= at)
+      overdue.push_back(std::static_pointer_cast<handler_stack>(each->shared_from_this()));
+    else
+      next = std::min(next, each->expiry());
+  }
+  for (auto& each : overdue) std::exchange(each, nullptr)->cancel();
+
+  // A pass visits all handlers, so it runs at most once per heartbeat timeout.
+  if (!suspended_handlers_.empty())
+    schedule_expiry(std::max(next, at + node().timing.heartbeat_timeout));
 }
 
 /// Adds `request` to the open requests. Returns the function that removes it, on any thread.
@@ -391,6 +459,11 @@ void actor_host::stop_object() {
   queue_.clear();
   gate_->clear();
   scope_.begin_stop();
+  // A long poll whose caller has given up would only hold up the stop.
+  for (const auto& [number, each] : open_requests_)
+    if (const auto open = each.lock(); open && open->deadline() <= now())
+      open->finish(call_outcome{outcome_kind::unknown, message::Reason::TIMED_OUT,
+                                receiver_.name + " on " + node().name + " did not reply in time"});
   // Suppose that start() loads two values, and stop() saves both. After half a start(), a stop()
   // would overwrite the second value with its default.
   if (!has_started) return quit(caf::exit_reason::user_shutdown);
@@ -444,15 +517,12 @@ void actor_host::on_exit() {
   node_actor::on_exit();
   announce(/*is_live=*/false);
   queue_.clear();
-  // End the open requests. The reason STOPPING lets an idempotent call go to another instance.
-  // After an exception it must not, because the same call might make that instance throw too.
-  const bool has_thrown =
-      fail_state() != caf::exit_reason::user_shutdown && fail_state() != caf::exit_reason::kill;
-  const auto reason = has_thrown ? message::Reason::UNREACHABLE : message::Reason::STOPPING;
-  // A responder may outlive the object, in a timer or a job.
+  // End the open requests. The reason STOPPING lets an idempotent call go to another instance. A
+  // request that has thrown has ended already, and so cannot make that instance throw too. A
+  // responder may outlive the object, in a timer or a job.
   for (const auto& [number, each] : std::exchange(open_requests_, {}))
     if (const auto open = each.lock(); open)
-      open->finish(call_outcome{outcome_kind::unknown, reason,
+      open->finish(call_outcome{outcome_kind::unknown, message::Reason::STOPPING,
                                 receiver_.name + " on " + node().name + " ended before replying"});
   gate_->clear();
 
@@ -465,6 +535,7 @@ void actor_host::on_exit() {
     const auto running = scope_.enter();
     scope_.close();
   }
+  coroutine_memory_.set(0);
 
   // A running job may still use the object, which therefore lives until the last job has returned.
   const auto jobs = scope_.take_job_owner();
@@ -485,10 +556,10 @@ void actor_host::destroy_object() {
   transport_.reset();
 }
 
-// Ends this actor once stop() has ended, and no request must be awaited. The quit is deferred,
+// Ends this actor once stop() and the open requests have ended. The quit is deferred,
 // because the last calls of stop() may still wait for a task in the mailbox that sends them.
 void actor_host::quit_if_drained() {
-  if (lifecycle_ == lifecycle::stopped && (open_requests_.empty() || !drains_requests()))
+  if (lifecycle_ == lifecycle::stopped && open_requests_.empty())
     defer([this] { quit(caf::exit_reason::user_shutdown); });
 }
 

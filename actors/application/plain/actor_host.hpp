@@ -8,8 +8,8 @@
 /// task of this host, and a backlog in the mailbox would hold up all services of the node.
 ///
 /// On `user_shutdown`, the host takes no more requests, runs the object's stop() once, and waits
-/// until that has ended. Its parent bounds this wait with a kill. However the host ends, the
-/// requests that are still open end as unknown at that moment.
+/// until that and the open requests have ended. Its parent bounds this wait with a kill. However
+/// the host ends, the requests that are still open end as unknown at that moment.
 
 #include <understudy/plain_actor.hpp>
 
@@ -22,15 +22,12 @@
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/supervision/child_registry.hpp"
 
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
 
 namespace understudy::detail {
-
-/// The time for a stop() that is a coroutine, except in a singleton. This is half of the time in
-/// which a node must stop all actors that use its replicas.
-inline constexpr std::chrono::seconds actor_stop_timeout{4};
 
 /// Returns what a crash counts against in an actor's constructor and start(), and in all that these
 /// have started.
@@ -87,12 +84,11 @@ class actor_host : public node_actor, public answering_actor {
   class handler_stack;
   class lifecycle_stack;
 
-  /// Runs after each message, as a part of its handler, even if the message was dropped.
-  virtual void after_message() {}
+  /// Runs after each message, as a part of its handler, even if the message was dropped. Must
+  /// charge the memory of the coroutines to the node's account.
+  virtual void after_message();
   /// Returns false if the actor must drop its next message, unless that is a kill.
   virtual bool may_run() const { return true; }
-  /// Returns true if a stopped instance runs on until its open requests have ended.
-  virtual bool drains_requests() const { return false; }
 
   /// Reports that the coroutine `step`, which is "start" or "stop", will not reach its end.
   virtual void report_cut_off(const char* step);
@@ -104,6 +100,8 @@ class actor_host : public node_actor, public answering_actor {
   void handle_request(const std::shared_ptr<actor_request>& request);
   void run_step(actor_request& request, const request_body& body, const handler_info& handler,
                 reply_buffer& reply, kj::FunctionParam<bool()> step);
+  void schedule_expiry(time_point due);
+  void expire_handlers();
   void run_lifecycle_step(const lifecycle_step& step, std::function<void()> on_end);
   std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
   void quit_if_drained();
@@ -122,8 +120,10 @@ class actor_host : public node_actor, public answering_actor {
   call_order order_;
   request_queue queue_;
   std::size_t queued_count_ = 0;  ///< The requests in `queue_`.
-  /// The requests of the handlers that are suspended coroutines.
-  memory_claim suspended_{&node(), memory_use::waiting_requests};
+  /// See actor_lifetime::coroutine_bytes.
+  memory_claim coroutine_memory_{&node(), memory_use::waiting_requests};
+  std::list<handler_stack*> suspended_handlers_;
+  bool is_expiry_scheduled_ = false;
   /// The requests whose handlers have a responder or are coroutines, until they end.
   std::map<std::uint64_t, std::weak_ptr<actor_request>> open_requests_;
   std::uint64_t last_open_request_ = 0;

@@ -10,15 +10,28 @@
 
 namespace understudy::detail {
 
+namespace {
+
+/// Returns the outcome of a job that has thrown `unavailable`. The actor must expect a rejected job
+/// anyway. Rethrows any other exception, which fails the actor.
+call_outcome rejection_of_job(const std::exception_ptr& thrown) try {
+  std::rethrow_exception(thrown);
+} catch (const unavailable& refusal) {
+  return {outcome_kind::rejected, message::Reason::UNAVAILABLE, cut_rejection_text(refusal.what())};
+}
+
+}  // namespace
+
 shared_function<void()> actor_scope::after(any_duration delay, task work) {
   if (is_closed()) return {};
   const std::pair key{host_.now() + clamp_duration(delay), ++last_id_};
   timers_.emplace(key, std::move(work));
   request_wake_up();
-  return [this, stop = stop_.get_token(), key] {
+  return [this, stop = lifetime_.end.get_token(), key] {
     // The handle may outlive this scope, so check the token before using `this`.
     if (stop.stop_requested()) return;
-    if (running_actor != &stop_) throw std::logic_error{"only its own actor can cancel() a timer"};
+    if (running_actor != &lifetime_)
+      throw std::logic_error{"only its own actor can cancel() a timer"};
     (void)timers_.extract(key);  // Unlike erase(), lets the captures' destructors cancel timers.
   };
 }
@@ -58,7 +71,8 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
   if (is_closed()) return;
   // The job and its callback belong to the current request, for crashes and for the turns of users.
   on_end = continue_current_work(node(), std::move(on_end));
-  const auto request = request_scope::current();
+  auto request = actor_request::current();
+  if (request && request_scope::innermost->follows_timer) request = nullptr;
   const auto user = request ? request->user() : default_user;
   auto& own_count = job_counts_[user];
 
@@ -79,17 +93,20 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
   const auto id = ++last_id_;
   jobs_.emplace(id, std::move(on_end));
   ++own_count;
-  const auto body = std::shared_ptr<job_body>{new job_body{std::move(work), current_work(),
-                                                           node().ports.crash_recorder,
-                                                           stop_.get_token(), observes_stop}};
+  const auto body = std::shared_ptr<job_body>{
+      new job_body{std::move(work), current_work(), node().ports.crash_recorder,
+                   lifetime_.end.get_token(), observes_stop}};
   if (!job_owner_) job_owner_ = std::make_shared<job_owner>();
+  const auto finish = [this, id, user, body, link = request_link::current()] {
+    link.run([&] { finish_job(id, user, *body); });
+  };
   post(runner, submit_job{.actor = receiver_.name,
                           .concurrency = receiver_.concurrency,
                           .body = body,
                           .may_start = may_act_,
                           .owner = host_.address(),
                           .object = job_owner_,
-                          .on_end = task{[this, id, user, body] { finish_job(id, user, *body); }},
+                          .on_end = task{finish},
                           .request = request && request->is_open() ? request : nullptr,
                           .submitted_at = host_.now(),
                           .user = user});
@@ -101,8 +118,7 @@ void actor_scope::finish_job(std::uint64_t id, std::uint32_t user, const job_bod
   --job_counts_[user];
   if (job_counts_[user] == 0) job_counts_.erase(user);
 
-  // An exception of a job fails its actor, like an exception of a handler.
-  if (ended.thrown) std::rethrow_exception(ended.thrown);
+  if (ended.thrown) return finished.mapped()(rejection_of_job(ended.thrown));
   if (ended.is_dropped)
     return finished.mapped()(overloaded("the job could not start in time for its caller"));
   if (!ended.has_run) throw std::runtime_error{"no thread could be started for a job"};
@@ -159,7 +175,7 @@ void actor_scope::drop_callbacks() {
 void actor_scope::close() {
   // request_stop() returns false if the scope is closed already. It also stops the token of each
   // job.
-  if (!stop_.request_stop()) return;
+  if (!lifetime_.end.request_stop()) return;
   if (!jobs_.empty())
     post(host_.node().registry->find(job_runner_key()),
          drop_stopped_jobs{receiver_.name, stopping_since_.value_or(host_.now())});

@@ -33,17 +33,19 @@ class actor_scope {
   /// `host` must own this object, and must run tasks. `receiver` must outlive this object.
   /// `may_act` returns false once the actor must start nothing more.
   actor_scope(node_actor& host, const receiver_info& receiver, std::function<bool()> may_act)
-      : host_(host), receiver_(receiver), may_act_(std::move(may_act)) {}
+      : host_(host), receiver_(receiver), may_act_(std::move(may_act)) {
+    lifetime_.poisons_results = host.node().is_simulated();
+  }
   ~actor_scope() { close(); }
 
   /// Receives `done` if the job has run, and otherwise its rejection.
   using job_callback = kj::Function<void(call_outcome)>;
 
   /// Marks this thread as running the actor's code, until the result is destroyed.
-  [[nodiscard]] auto enter() const {
-    return kj::defer([outer = std::exchange(running_actor, &stop_)] { running_actor = outer; });
+  [[nodiscard]] auto enter() {
+    return kj::defer([outer = std::exchange(running_actor, &lifetime_)] { running_actor = outer; });
   }
-  const std::stop_source& lifetime() const { return stop_; }
+  actor_lifetime& lifetime() { return lifetime_; }
   node_actor& host() const { return host_; }
   const node_context& node() const { return host_.node(); }
   /// Returns the number of running and waiting jobs.
@@ -72,7 +74,7 @@ class actor_scope {
   std::uint32_t default_user = 0;  ///< In whose turn a job starts that belongs to no request.
 
  private:
-  bool is_closed() const { return stop_.stop_requested(); }
+  bool is_closed() const { return lifetime_.end.stop_requested(); }
   void request_wake_up();
   void finish_job(std::uint64_t id, std::uint32_t user, const job_body& ended);
   call_outcome overloaded(const char* cause) const;
@@ -80,7 +82,7 @@ class actor_scope {
   node_actor& host_;
   const receiver_info& receiver_;
   std::function<bool()> may_act_;
-  std::stop_source stop_;
+  actor_lifetime lifetime_;
   time_point created_at_ = host_.now();
   std::optional<time_point> stopping_since_;
   std::map<std::pair<time_point, std::uint64_t>, task> timers_;  ///< By due time and id.

@@ -134,14 +134,23 @@ void caf_host::forward(caf::message request, on_response on_reply) {
 
   // Step 3, on the event loop: the response ends the request, with a reply or with the outcome that
   // its error stands for.
-  const auto open_request = request_scope::current();
-  const auto on_result = in_host([this, on_reply, open_request](const caf::message& response) {
+  const auto finish = [this, on_reply,
+                       open_request = actor_request::current()](const caf::message& response) {
     if (!is_failure_response(response)) return on_reply(response);
-    auto ended = outcome_of_error(*link_.system, response.get_as<caf::error>(0));
+    const auto& error = response.get_as<caf::error>(0);
+    auto ended = outcome_of_error(*link_.system, error);
     ended.text = cut_rejection_text(ended.text);
     ended.code = checked_error_code(std::move(ended.code));
-    open_request->finish(std::move(ended));
-  });
+    // Only a handle makes a temporary rejection, which the child has thus passed on.
+    if (error == call_error::unknown || ended.reason == message::Reason::OVERLOADED)
+      open_request->pass_on(ended);
+    else
+      open_request->finish(std::move(ended));
+  };
+  const auto on_result =
+      in_host([finish, link = request_link::current()](const caf::message& response) {
+        link.run([&] { finish(response); });
+      });
 
   // Step 3, on the child's thread: the request's handler has returned. A crash of the thread no
   // longer counts against the request, and the gate admits the next one.

@@ -17,7 +17,6 @@
 
 #include "actors/application/plain/actor_host.hpp"
 #include "actors/application/plain/port_calls.hpp"
-#include "actors/client/gateway.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/sockets/socket_server.hpp"
@@ -95,7 +94,7 @@ class connection_host final : public actor_host, private call_transport {
       send_queued_calls();
       return exit_reason_of(thrown);
     });
-    set_stop_handler([this] { expire_after(gateway_drain_timeout); });
+    set_stop_handler([this] { expire_after(node().timing.stop_timeout()); });
   }
 
   void on_exit() override {
@@ -223,7 +222,7 @@ class connection_host final : public actor_host, private call_transport {
       // A stop() that is a coroutine needs further messages, and gets a time limit of its own.
       drop_callbacks();
       has_expired_ = false;
-      expire_after(actor_stop_timeout);
+      expire_after(node().timing.stop_timeout());
       phase_ = phase::stopping;
       return stop_object();
     }
@@ -368,7 +367,8 @@ class connection_host final : public actor_host, private call_transport {
     if (!client_.output_.empty() || (has_input() && takes_input() && !awaits_turn())) wake();
     if (auto* cluster = cluster_transport()) cluster->hold_watches(socket_->unsent_bytes() > 0);
     // The socket charges what this connection holds to the node's memory account.
-    socket_->hold(input_.size() + pending_bytes_ + scope().job_count() * call_bytes);
+    socket_->hold(input_.size() + pending_bytes_ + scope().job_count() * call_bytes +
+                  scope().lifetime().coroutine_bytes);
   }
 
   /// Decides how much unsent output may build up before the input stops. At first, any unsent byte

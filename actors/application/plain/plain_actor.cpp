@@ -52,7 +52,7 @@ detail::actor_scope& actor::scope(const char* member) const {
 // would never run. This only logs the mistake, because an exception there would end the process.
 detail::actor_scope& actor::scope_for_callback(const char* member) const {
   auto& checked = scope(member);
-  if (lifetime_->stop_requested())
+  if (lifetime_->end.stop_requested())
     checked.log(member + std::string{" comes too late in a destructor: use stop()"});
   return checked;
 }
@@ -67,14 +67,20 @@ time_point actor::now() const {
 
 timer_handle actor::after(any_duration delay, shared_function<void()> f) {
   auto& own = scope_for_callback("after()");
-  return timer_handle{own.after(delay, task{continue_current_work(own.node(), std::move(f))})};
+  auto callback = [request = detail::request_link::for_timer(), f = std::move(f)] {
+    request.run_callback([&] { f(); });
+  };
+  return timer_handle{
+      own.after(delay, task{continue_current_work(own.node(), std::move(callback))})};
 }
 
-// The coroutine awaits a call_state, which the timer completes. As after any call, the rest of the
-// coroutine then still belongs to the current request.
+// The coroutine awaits a call_state, which the timer completes.
 timer_awaiter actor::after(any_duration delay) {
+  auto& own = scope_for_callback("after()");
   const auto state = std::make_shared<detail::call_state>();
-  after(delay, [state] { state->complete({outcome_kind::done}); });
+  state->belong_to_current_request(/*may_write=*/false);
+  const auto complete = [state] { state->complete({outcome_kind::done}); };
+  own.after(delay, task{continue_current_work(own.node(), complete)});
   return timer_awaiter{state};
 }
 
@@ -101,6 +107,8 @@ std::shared_ptr<detail::call_state> actor::submit_job(kj::Function<void(std::sto
   scope_for_callback("run_job()")
       .run_job(std::move(work), observes_stop,
                [state](call_outcome ended) { state->complete(std::move(ended)); });
+  // Only the program knows what a job changes.
+  state->belong_to_current_request(/*may_write=*/false);
   return state;
 }
 

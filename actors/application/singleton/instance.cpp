@@ -33,7 +33,6 @@ class instance_host final : public detail::actor_host {
     lease_->revoke();
     return false;
   }
-  bool drains_requests() const override { return true; }
 
   /// Announces the instance once per heartbeat. The nodes stop sending calls when that ceases.
   void schedule_announcement() {

@@ -114,18 +114,34 @@ auto invoke_job(Job& job, const std::stop_token& stop) {
 /// @internal Throws as job_result::value() does.
 void require_job_result(const call_state& job);
 
+/// @internal The place for the value of a job.
+template <class Value>
+struct job_slot final : result_memory {
+  ~job_slot() noexcept override {}  // NOLINT: that of `Value` may be declared to throw.
+
+  /// @internal Counts the elements of a container too, but not what these own.
+  std::size_t size_bytes() const override {
+    if constexpr (std::ranges::sized_range<const Value>)
+      if (value) return std::ranges::size(*value) * sizeof(std::ranges::range_value_t<Value>);
+    return sizeof *this;
+  }
+
+  std::optional<Value> value;  ///< Set once the job has returned.
+};
+
 }  // namespace detail
 
 /// A handle to a timer, with `cancel()`. See actor::after().
 using timer_handle = watch_handle;
 
-/// A handle to the future outcome of one job: done, or rejected (not run). The members behave like
-/// those of call_result, and a coroutine can `co_await` the handle.
+/// A handle to the future outcome of one job: done, or rejected (not run, or unavailable). The
+/// members behave like those of call_result, and a coroutine can `co_await` the handle.
 template <class Value>
 class job_result : call_result<no_reply> {
  public:
   /// @internal Creates a handle for the job `state`, which writes `slot`.
-  job_result(std::shared_ptr<detail::call_state> state, std::shared_ptr<std::optional<Value>> slot)
+  job_result(std::shared_ptr<detail::call_state> state,
+             std::shared_ptr<detail::job_slot<Value>> slot)
       : call_result(std::move(state)), slot_(std::move(slot)) {}
 
   using call_result::await_ready, call_result::completed, call_result::done,
@@ -134,10 +150,10 @@ class job_result : call_result<no_reply> {
   /// Returns what the job has returned. The reference is valid while any copy of this handle
   /// exists. A coroutine keeps the value at least until it ends, or until that `co_await` runs
   /// again.
-  /// @throws rejected if the job is rejected. In a handler, that rejects the request as overloaded.
+  /// @throws rejected if the job is rejected. In a handler, that gives the request status 503.
   Value& value() const {
     detail::require_job_result(*state());
-    return **slot_;
+    return *slot_->value;
   }
   /// Calls `f(job_result)` in the actor when the job completes, unless the actor ends first.
   template <class F>
@@ -149,14 +165,15 @@ class job_result : call_result<no_reply> {
   }
   /// @internal See call_result::await_ready().
   template <class Promise>
-  bool await_suspend(std::coroutine_handle<Promise> suspended, int line = __builtin_LINE()) const {
-    return detail::await_call(*state(), suspended, line, slot_);
+  [[gnu::noinline]] bool await_suspend(std::coroutine_handle<Promise> suspended,
+                                       int line = __builtin_LINE()) const {
+    return detail::await_call(*state(), suspended, {line, __builtin_return_address(0)}, slot_);
   }
   /// @internal See call_result::await_ready().
   job_result await_resume() const { return *this; }
 
  private:
-  std::shared_ptr<std::optional<Value>> slot_;
+  std::shared_ptr<detail::job_slot<Value>> slot_;
 };
 
 /// The result of actor::after(delay), which a coroutine must `co_await`.
@@ -181,10 +198,14 @@ class [[nodiscard(
 /// not refer to a local variable. A handler may instead return `coroutine<>` or
 /// `coroutine<Reply::Reader>`, and `co_await` calls, jobs, pauses and other coroutines. Other
 /// requests run meanwhile, and its parameters stay valid until it ends. Requests arrive at
-/// most once, and each actor's in order. If a handler throws `rejected`, the request is rejected.
-/// Any other exception is an internal error with an unknown outcome. It terminates the actor, and
-/// the node starts a new object after a backoff of at most 5 s. An exception in the constructor, in
-/// start() or in a callback has the same effect.
+/// most once, and each actor's in order.
+///
+/// If a handler, or a callback of its calls, jobs and timers, throws `rejected` or `unavailable`,
+/// or does not catch a `call_failure`, only its request fails. Any other exception is an internal
+/// error with an unknown outcome. It terminates the actor, and the node starts a new object after a
+/// backoff of at most 5 s. So does each exception in code that serves no request. A coroutine whose
+/// request has timed out gets one more `request_timeout_ms`, and then ends at a suspension.
+/// docs/reference/actors.md has the table of these endings.
 ///
 /// Handlers and callbacks run one at a time on the node's event loop, and must not block. The
 /// member functions of this class throw std::logic_error in the constructor, in a job and on other
@@ -199,8 +220,9 @@ class actor : public caller {
   /// Further request types, which only callers inside the cluster can send.
   using messages = list<>;
   /// The types of `requests` and `messages` that may run twice without harm. A call of such a type
-  /// to any instance is repeated at another instance if the first one is gone or unreachable,
-  /// unless that one has thrown or crashed. Only for on_each_node().
+  /// to any instance is repeated at another instance if the first one is unavailable, gone or
+  /// unreachable, unless the call itself has thrown, or the node has crashed. Only for
+  /// on_each_node().
   using idempotent = list<>;
   /// Redeclare to change the maximum number of this actor's jobs that run on one node at the same
   /// time. The jobs of an earlier object count until they have returned.
@@ -215,13 +237,14 @@ class actor : public caller {
   /// wait until it has ended, and until each watch() and read() that it starts has passed a result
   /// or an error to the actor.
   void start() {}
-  /// Runs once, after the last request, when the node shuts down or a singleton is about to move.
-  /// Redeclare it like start(). Does not run after a failure, or if start() has not ended.
+  /// Runs once, after the last request has started, when the node shuts down or a singleton is
+  /// about to move. Redeclare it like start(). Does not run after a failure, or if start() has not
+  /// ended.
   ///
-  /// Complete the responders here that would otherwise stay open: a singleton waits up to
-  /// `drain_ms` for them, and an actor on each node does not wait. Calls that this function starts
-  /// are sent, but the actor waits for their results only while this function is a suspended
-  /// coroutine. docs/reference/actors.md gives the time that such a coroutine has.
+  /// The actor then runs on until its open requests have ended, so complete the responders here
+  /// that would otherwise stay open. Calls that this function starts are sent, but the actor waits
+  /// for their results only while this function is a suspended coroutine. docs/reference/actors.md
+  /// gives the time for all this.
   void stop() {}
 
  protected:
@@ -246,16 +269,17 @@ class actor : public caller {
   /// At most `concurrency` jobs run at a time. Users take turns, and a user's jobs start in order.
   /// @param job a function `job()` or `job(std::stop_token)`, which runs at most once. It must own
   ///   its inputs, and must not touch the actor or a responder, whose code runs on another thread.
-  ///   The token is stopped when the actor ends. An exception from `job` fails the actor.
+  ///   The token is stopped when the actor ends. If `job` throws `unavailable`, it counts as
+  ///   rejected. Any other exception fails the actor.
   /// @returns the job's handle. The job is rejected if the actor already has `concurrency` +
   ///   `queued_jobs_max` unfinished jobs and its user has an equal share of the queue, or if it
   ///   would come too late for the open request whose handler or callback starts it.
   template <class Job, class Closure = std::decay_t<Job>,
             class Value = decltype(detail::invoke_job(std::declval<Closure&>(), {}))>
   [[nodiscard]] detail::handle_for<job_result<Value>, Job> run_job(Job&& job) {
-    const auto slot = std::make_shared<std::optional<Value>>();
+    const auto slot = std::make_shared<detail::job_slot<Value>>();
     auto work = [job = Closure(std::forward<Job>(job)), slot](std::stop_token stop) mutable {
-      slot->emplace(detail::invoke_job(job, stop));
+      slot->value.emplace(detail::invoke_job(job, stop));
     };
     return {submit_job(std::move(work), std::is_invocable_v<Closure&, std::stop_token>), slot};
   }
@@ -282,7 +306,7 @@ class actor : public caller {
                                                  bool observes_stop);
 
   detail::actor_scope* scope_ = nullptr;
-  const std::stop_source* lifetime_ = nullptr;  ///< Identifies the actor in `running_actor`.
+  const detail::actor_lifetime* lifetime_ = nullptr;  ///< Identifies the actor in `running_actor`.
   detail::call_transport* transport_ = nullptr;
   detail::request_gate* gate_ = nullptr;
   singleton_context start_context_;

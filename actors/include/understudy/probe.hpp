@@ -23,9 +23,7 @@ class probed {
   explicit probed(std::shared_ptr<detail::probed_message> message) : message_(std::move(message)) {}
 
   /// Returns the message.
-  owned_reader<Message> request() const {
-    return {message_->body().template getAs<Message>(), message_};
-  }
+  owned_reader<Message> request() const { return message_->body().template getAs<Message>(); }
   /// Returns the value that effect::id() has for this message.
   std::string id() const { return message_->id(); }
   /// Returns true if the entity in `alone` has cancelled this request to a handler with a

@@ -11,7 +11,7 @@ namespace understudy {
 
 namespace {
 
-/// The time that the nodes get to transfer leadership and drain.
+/// The time that the nodes get to transfer leadership and drain, besides that of their actors.
 constexpr std::chrono::milliseconds shutdown_timeout{10'000};
 constexpr std::chrono::milliseconds ready_poll_interval{10};
 constexpr std::chrono::milliseconds stop_poll_interval{100};
@@ -140,7 +140,9 @@ void shutdown_manager::report_failure() {
 /// Sends `reason` to all root supervisors. Returns false if they have not all exited in time.
 bool shutdown_manager::stop_all(caf::exit_reason reason) {
   for (const auto& each : nodes_) caf::anon_send_exit(each.root, reason);
-  const auto deadline = std::chrono::steady_clock::now() + shutdown_timeout;
+  auto deadline = std::chrono::steady_clock::now() + shutdown_timeout;
+  if (reason == caf::exit_reason::user_shutdown)
+    deadline += nodes_.front().node->departure->actors_drain_timeout;
   while (seen_.exits.size() < nodes_.size()) {
     const auto rest = deadline - std::chrono::steady_clock::now();
     if (rest.count() <= 0) return false;

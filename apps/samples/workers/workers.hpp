@@ -53,10 +53,9 @@ struct dispatcher : us::actor {
     }
     std::set<std::string> names;
     for (const auto& each : searches) {
-      const auto found = co_await each;
-      if (!found.done()) throw us::rejected{found.error_message()};
-      total.setCount(total.getCount() + found.reply().getCount());
-      names.insert(found.reply().getNode());
+      const auto found = (co_await each).reply();  // A failed search fails this request too.
+      total.setCount(total.getCount() + found.getCount());
+      names.insert(found.getNode());
     }
     auto nodes = total.initNodes(static_cast<unsigned>(names.size()));
     for (unsigned i = 0; const auto& each : names) nodes.set(i++, each);

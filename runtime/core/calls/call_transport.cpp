@@ -1,5 +1,5 @@
-// After the checks of a call's arguments, the file has the two objects that a caller shares with
-// the thread that delivers results:
+// After the checks of a call's arguments and request_link, the file has the two objects that a
+// caller shares with the thread that delivers results:
 // - call_state holds the outcome of one call. It completes once, and then runs the callbacks and
 //   wakes the waiting threads.
 // - watch_state delivers the values of one watch, until the watch ends or is cancelled.
@@ -68,12 +68,37 @@ std::string checked_error_code(std::string code) {
                               "'.'; pass the text first, and the code second"};
 }
 
+void request_link::run(kj::FunctionParam<void()> code) const {
+  const auto on_behalf = enter();
+  if (!on_behalf.request) return code();
+  try {
+    code();
+  } catch (...) {
+    on_behalf.request->end_by_bug();
+    throw;
+  }
+}
+
+void request_link::run_callback(kj::FunctionParam<void()> callback) const {
+  const auto on_behalf = enter();
+  if (!on_behalf.request) return callback();
+  try {
+    callback();
+  } catch (...) {
+    if (!on_behalf.request->is_done() && on_behalf.request->end_by_expected_failure()) return;
+    on_behalf.request->end_by_bug();
+    throw;
+  }
+}
+
 void call_state::complete(call_outcome&& result) {
   std::unique_lock lock{mutex_};
   if (is_complete_) return;
   // result() reads the outcome without the lock, so store it before setting the flag.
   result_.emplace(std::move(result));
   is_complete_ = true;
+  if (const auto request = started_by_.lock())
+    request->end_operation(may_write_ && result_->kind != outcome_kind::rejected);
 
   // Run the callbacks without the lock, because they usually read this call's reply.
   const auto first = std::move(first_);
@@ -84,9 +109,20 @@ void call_state::complete(call_outcome&& result) {
   for (const auto& each : further) each.run();
 }
 
+void call_state::belong_to_current_request(bool may_write) {
+  if (request_scope::innermost == nullptr || !request_scope::innermost->request) return;
+  auto& request = *request_scope::innermost->request;
+  request.begin_operation();
+
+  const std::lock_guard lock{mutex_};
+  if (is_complete_)
+    return request.end_operation(may_write && result_->kind != outcome_kind::rejected);
+  started_by_ = request_link::current();
+  may_write_ = may_write;
+}
+
 void call_state::continuation::run() const {
-  const request_scope on_behalf{request.lock()};
-  callback();
+  request.run_callback([this] { callback(); });
 }
 
 void call_state::add_callback(shared_function<void()> callback) {
@@ -97,7 +133,7 @@ bool call_state::add_callback_if_pending(shared_function<void()>& callback) {
   const std::lock_guard lock{mutex_};
   if (is_complete_) return false;
   auto& added = first_.callback ? further_.emplace_back() : first_;
-  added = {std::move(callback), request_scope::current()};
+  added = {std::move(callback), request_link::current()};
   return true;
 }
 
@@ -128,12 +164,17 @@ const call_outcome& call_state::result() const {
 
 capnp::AnyPointer::Reader call_state::reply() {
   if (!is_complete_) throw std::logic_error{"the call is still pending: it has no reply"};
-  if (result_->kind != outcome_kind::done)
-    throw std::logic_error{"the call is not done: " + result_->text};
+  if (result_->kind != outcome_kind::done) throw call_failure{*result_};
 
   const std::lock_guard lock{mutex_};  // The first getRoot() initializes the reader.
   if (!reader_) reader_.emplace(as_words(result_->reply), record_reader_options());
   return reader_->getRoot<capnp::AnyPointer>();
+}
+
+bool call_state::poison() {
+  // Without a reader, nothing refers to the reply.
+  if (reader_) poison_bytes(result_->reply.data(), result_->reply.size());
+  return reader_.has_value();
 }
 
 void watch_state::settle() {

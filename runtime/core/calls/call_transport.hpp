@@ -5,12 +5,14 @@
 #include <understudy/options.hpp>
 
 #include "runtime/core/calls/outcome.hpp"
+#include "runtime/core/calls/owned_reader.hpp"
 #include "runtime/core/shared_function.hpp"
 
 #include <capnp/any.h>
 #include <capnp/message.h>
 #include <capnp/schema.h>
 #include <capnp/serialize.h>
+#include <kj/function.h>
 
 #include <array>
 #include <atomic>
@@ -24,25 +26,90 @@
 #include <utility>
 #include <vector>
 
-namespace understudy {
-class actor_request;
-}
-
 namespace understudy::detail {
 
-/// Sets the request to a plain actor on whose behalf this thread runs, while the object exists. The
-/// request passes from its handler to the callbacks of calls and jobs, but not to timers or
-/// watches.
+/// A request to a plain actor, as its code sees it (see actor_request). It passes from its handler
+/// to the callbacks of the calls, jobs and timers that the handler starts, and on to theirs. It
+/// does not pass to watches.
+class running_request {
+ public:
+  /// Returns true once the request has its reply.
+  virtual bool is_done() const = 0;
+  /// Ends the request if the current exception is an expected failure: a rejection, `unavailable`
+  /// or a `call_failure`. Returns false for any other exception. Call from a catch block.
+  virtual bool end_by_expected_failure() = 0;
+  /// Ends the request for good, because its code has thrown an exception that fails the actor.
+  virtual void end_by_bug() = 0;
+
+  /// Notes that the request has started a call, a job or a pause.
+  void begin_operation() { ++open_operations_; }
+  void end_operation(bool may_have_written) {
+    if (may_have_written) may_have_written_ = true;
+    --open_operations_;
+  }
+  /// Notes that the request's code may run where its calls are not counted.
+  void lose_track() { may_have_written_ = true; }
+  /// Returns true if the request cannot be reported as "not executed". Even an open read counts,
+  /// because the code that waits for it may go on to write.
+  bool may_have_effects() const { return open_operations_ > 0 || may_have_written_; }
+
+ protected:
+  ~running_request() = default;
+
+ private:
+  std::atomic<unsigned> open_operations_{0};
+  std::atomic<bool> may_have_written_{false};
+};
+
+/// Sets the request on whose behalf this thread runs, while the object exists.
 struct request_scope {
-  explicit request_scope(std::shared_ptr<actor_request> own) : request(std::move(own)) {}
+  explicit request_scope(std::shared_ptr<running_request> own, bool after_timer = false)
+      : request(std::move(own)), follows_timer(after_timer) {}
   ~request_scope() { innermost = outer; }
-  static std::shared_ptr<actor_request> current() {
+  static std::shared_ptr<running_request> current() {
     return innermost ? innermost->request : nullptr;
   }
 
   static inline thread_local const request_scope* innermost = nullptr;
-  const std::shared_ptr<actor_request> request;
+  const std::shared_ptr<running_request> request;
+  /// A timer often serves later requests too, as one does that saves a batch. Its jobs must
+  /// therefore run even if the caller of this request has left.
+  const bool follows_timer;
   const request_scope* const outer = std::exchange(innermost, this);
+};
+
+/// Lets code that runs later continue a request. Does not keep the request open: once its handler
+/// and its responders are gone, that code runs for no request.
+class request_link {
+ public:
+  /// Returns a link to the request of this thread, if there is one.
+  static request_link current() {
+    request_link link;
+    if (const auto* scope = request_scope::innermost) {
+      link.request_ = scope->request;
+      link.follows_timer_ = scope->follows_timer;
+    }
+    return link;
+  }
+  /// Like current(), for the callback of a timer.
+  static request_link for_timer() {
+    auto link = current();
+    link.follows_timer_ = true;
+    return link;
+  }
+
+  std::shared_ptr<running_request> lock() const { return request_.lock(); }
+  /// Makes this thread run for the request, while the result exists.
+  request_scope enter() const { return request_scope{lock(), follows_timer_}; }
+  /// Runs `code` for the request. An exception ends the request, and goes on to fail the actor.
+  void run(kj::FunctionParam<void()> code) const;
+  /// Like run(), but an expected failure ends only the request. After a reply, nobody would learn
+  /// of that failure, so it fails the actor too.
+  void run_callback(kj::FunctionParam<void()> callback) const;
+
+ private:
+  std::weak_ptr<running_request> request_;
+  bool follows_timer_ = false;
 };
 
 /// The size of the first segment of a request or a reply, in words. Most messages need no other.
@@ -105,15 +172,20 @@ void check_request_id(std::string_view id);
 void check_timeout(std::chrono::milliseconds timeout);
 
 /// The state that all copies of a call_result share. Thread-safe.
-class call_state {
+class call_state final : public result_memory {
  public:
   /// `waiter` blocks until the call is complete. Without a waiter, wait() throws.
   explicit call_state(std::function<void(call_state&)> waiter = {}) : waiter_(std::move(waiter)) {}
+  ~call_state() noexcept override {}  // NOLINT: that of `reader_` is declared to throw.
 
   /// Stores the outcome and runs the callbacks. Does nothing if the call is already complete.
   void complete(call_outcome&& result);
   void complete(const call_outcome& result) { complete(call_outcome{result}); }
-  /// Adds a function that complete() runs. Runs `callback` at once if the call is complete.
+  /// Counts the call among the open operations of the current request, if there is one.
+  /// `may_write` is false if the call cannot change anything.
+  void belong_to_current_request(bool may_write);
+  /// Adds a function that complete() runs, by request_link::run_callback(). Runs `callback` at once
+  /// if the call is complete.
   void add_callback(shared_function<void()> callback);
   /// Like add_callback(), but returns false instead of running `callback` if the call is complete.
   bool add_callback_if_pending(shared_function<void()>& callback);
@@ -126,13 +198,16 @@ class call_state {
   bool is_complete() const { return is_complete_; }
   /// Returns the outcome, or default values while the call is pending.
   const call_outcome& result() const;
-  /// Returns the root of the reply. Throws std::logic_error unless the call is done.
+  /// Returns the root of the reply. Throws as call_result::reply() does.
   capnp::AnyPointer::Reader reply();
+
+  std::size_t size_bytes() const override { return sizeof *this + result().reply.size(); }
+  bool poison() override;
 
  private:
   struct continuation {
     shared_function<void()> callback;
-    std::weak_ptr<actor_request> request;  ///< On whose behalf `callback` runs.
+    request_link request;  ///< On whose behalf `callback` runs.
     void run() const;
   };
 
@@ -142,6 +217,8 @@ class call_state {
   std::atomic<bool> is_complete_{false};
   continuation first_;  ///< Apart from the others, so that the usual call needs no vector.
   std::vector<continuation> further_;
+  request_link started_by_;
+  bool may_write_ = false;
   std::optional<call_outcome> result_;
   /// Reads `result_.reply`, from the first reply() on.
   std::optional<capnp::FlatArrayMessageReader> reader_;

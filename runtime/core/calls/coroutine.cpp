@@ -1,47 +1,102 @@
 #include "runtime/core/calls/coroutine.hpp"
 
-#include <algorithm>
+#include <understudy/service.hpp>
 
 namespace understudy::detail {
 
+namespace {
+
+/// Returns true if the current exception is one that ends only a request.
+bool is_expected_failure() {
+  try {
+    throw;
+  } catch (const rejected&) {
+    return true;
+  } catch (const unavailable&) {
+    return true;
+  } catch (const call_failure&) {
+    return true;
+  } catch (...) {
+    return false;
+  }
+}
+
+}  // namespace
+
+// -- Awaiting other coroutines
+
+bool coroutine_join::run(coroutine_frame awaiting, std::span<const coroutine_frame> helpers) {
+  awaiting_ = awaiting;
+  remaining_ = helpers.size() + 1;
+  for (const auto& each : helpers) {
+    each.promise->stack_ = awaiting.promise->stack_;
+    each.promise->join_ = this;
+    ++each.promise->stack_->busy_frames_;
+    each.handle.resume();
+  }
+  return !arrive();
+}
+
+// After any other arrival, another thread may destroy this object and the stack at any moment.
+bool coroutine_join::arrive() {
+  auto& busy_frames = awaiting_.promise->stack_->busy_frames_;
+  --busy_frames;
+  if (--remaining_ > 0) return false;
+  ++busy_frames;
+  return true;
+}
+
+void coroutine_join::keep_exception() {
+  auto& first = is_expected_failure() ? first_failure_ : first_bug_;
+  if (!first.is_taken.exchange(true)) first.thrown = std::current_exception();
+}
+
 void coroutine_promise::unhandled_exception() {
   // The awaiting coroutine rethrows the exception at its `co_await`. A root has none.
-  if (awaiting_frame_)
-    thrown_ = std::current_exception();
-  else
+  if (join_ == nullptr)
     stack_->on_root_exception();
-}
-
-void coroutine_promise::keep_result(int line, std::shared_ptr<const void> result) {
-  auto& latest = kept_results_[line];
-  // The oldest result of the line drops out at the end.
-  std::shift_right(latest.begin(), latest.end(), 1);
-  latest.front() = std::move(result);
-}
-
-bool coroutine_promise::run_for(coroutine_promise& awaiting, std::coroutine_handle<> awaiting_frame,
-                                std::coroutine_handle<> own) {
-  stack_ = awaiting.stack_;
-  awaiting_frame_ = awaiting_frame;
-  own.resume();
-
-  // The coroutine has either ended or suspended, and may end on another thread at any moment. This
-  // function and on_end() both set the flag, and whichever comes second continues the awaiting
-  // coroutine. Here, that means returning false, so that it does not suspend.
-  const bool has_ended = is_half_done_.exchange(true);
-  return !has_ended;
+  else
+    join_->keep_exception();
 }
 
 std::coroutine_handle<> coroutine_promise::on_end() noexcept {
-  if (!awaiting_frame_) {
+  if (join_ == nullptr) {
     stack_->on_root_end();  // Destroys this object.
     return std::noop_coroutine();
   }
-
-  // See run_for(). If that function has not set the flag yet, it continues the awaiting coroutine.
-  const bool is_awaiting_suspended = is_half_done_.exchange(true);
-  if (is_awaiting_suspended) return awaiting_frame_;
+  if (auto* const join = join_; join->arrive()) return join->awaiting_.handle;
   return std::noop_coroutine();
+}
+
+// -- Awaiting calls, and keeping results
+
+coroutine_promise::~coroutine_promise() {
+  for (auto& each : kept_results_) stack_->release_result(std::move(each.memory), each.bytes);
+}
+
+bool coroutine_promise::await_call(call_state& call, std::coroutine_handle<> own, await_site site,
+                                   std::shared_ptr<result_memory> result) {
+  awaited_ = {site, std::move(result)};
+  if (stack_->resume_on_completion(call, {this, own})) return true;
+  keep_awaited_result();
+  return false;
+}
+
+void coroutine_promise::keep_awaited_result() {
+  release_results(awaited_.site);
+  keep_result(awaited_.site, std::move(awaited_.memory));
+}
+
+void coroutine_promise::release_results(await_site site) {
+  for (auto& each : kept_results_)
+    if (each.site == site) stack_->release_result(std::move(each.memory), each.bytes);
+  std::erase_if(kept_results_, [site](const kept_result& each) { return each.site == site; });
+}
+
+void coroutine_promise::keep_result(await_site site, std::shared_ptr<result_memory> result) {
+  const auto bytes = result->size_bytes();
+  stack_->charge(bytes);
+  kept_results_.push_back({site, std::move(result), bytes});
 }
 
 }  // namespace understudy::detail

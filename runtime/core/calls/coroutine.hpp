@@ -5,22 +5,69 @@
 #include "runtime/core/calls/coroutine_stack.hpp"
 #include "runtime/core/calls/owned_reader.hpp"
 
-#include <array>
 #include <atomic>
+#include <concepts>
 #include <coroutine>
 #include <exception>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <stdexcept>
 #include <tuple>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 namespace understudy {
 
 namespace detail {
+
+/// @internal Identifies one `co_await` expression in a function. Several of them may share a line,
+///   and inside a macro even a column, but each has its own call of await_suspend(). That function
+///   must therefore not be inlined, and passes its return address.
+struct await_site {
+  int line = 0;                ///< The source line.
+  const void* code = nullptr;  ///< The return address.
+  /// @internal Returns true for the same expression.
+  friend bool operator==(const await_site&, const await_site&) = default;
+};
+
+/// @internal Starts coroutines for an awaiting one, which continues when the last has ended.
+class coroutine_join {
+ public:
+  /// @internal Runs each of the `helpers` until it waits. Returns false if all have ended, so that
+  ///   `awaiting` must not suspend. A loop over helpers that never wait thus needs no tail calls.
+  bool run(coroutine_frame awaiting, std::span<const coroutine_frame> helpers);
+  /// @internal Throws the first bug that has left a helper, or else the first expected failure.
+  void rethrow() const {
+    if (first_bug_.thrown) std::rethrow_exception(first_bug_.thrown);
+    if (first_failure_.thrown) std::rethrow_exception(first_failure_.thrown);
+  }
+  /// @internal Returns the promise of the awaiting coroutine.
+  coroutine_promise& awaiting() const { return *awaiting_.promise; }
+
+ private:
+  friend class coroutine_promise;
+
+  struct first_exception {
+    std::atomic<bool> is_taken{false};
+    std::exception_ptr thrown;
+  };
+
+  /// Keeps the current exception, unless one of its kind has come before.
+  void keep_exception();
+  /// Returns true for the last arrival, which must continue the awaiting coroutine.
+  bool arrive();
+
+  coroutine_frame awaiting_;
+  /// Counts the helpers that have not ended, and run() itself. An application's own awaitable may
+  /// end a helper on any thread.
+  std::atomic<std::size_t> remaining_{0};
+  first_exception first_failure_;
+  /// Is kept apart, or a rejection could hide that the actor is half changed.
+  first_exception first_bug_;
+};
 
 /// @internal What the promises of all `coroutine` types share.
 class coroutine_promise {
@@ -34,6 +81,8 @@ class coroutine_promise {
     }
   };
 
+  ~coroutine_promise();
+
   /// @internal A coroutine runs only once it is awaited or spawned.
   std::suspend_always initial_suspend() noexcept { return {}; }
   /// @internal See final_awaiter.
@@ -41,31 +90,33 @@ class coroutine_promise {
   /// @internal Keeps the exception for the awaiting coroutine. A root passes it to its stack.
   void unhandled_exception();
 
-  /// @internal Returns the stack to which the running coroutine belongs.
-  coroutine_stack& stack() const { return *stack_; }
-  /// @internal Keeps `result` among the latest results of the source line `line`. A Reader or a
-  ///   reference can thus outlive the temporary from which it was taken, as in
-  ///   `auto name = (co_await read(user)).reply().getName();`.
-  void keep_result(int line, std::shared_ptr<const void> result);
+  /// @internal Continues `own`, the frame of this promise, when `call` completes, and keeps
+  ///   `result` from then on. Returns false if the call is complete already.
+  bool await_call(call_state& call, std::coroutine_handle<> own, await_site site,
+                  std::shared_ptr<result_memory> result);
+  /// @internal Releases what the expression `site` has returned before.
+  void release_results(await_site site);
+  /// @internal Keeps `result` until release_results() for `site`, or the end of this coroutine.
+  void keep_result(await_site site, std::shared_ptr<result_memory> result);
 
  private:
-  template <class>
-  friend class understudy::coroutine;
+  friend class coroutine_join;
+  friend class coroutine_stack;
 
-  /// Runs `own`, the frame of this promise. Returns false if it has ended without waiting.
-  bool run_for(coroutine_promise& awaiting, std::coroutine_handle<> awaiting_frame,
-               std::coroutine_handle<> own);
+  struct kept_result {
+    await_site site;
+    std::shared_ptr<result_memory> memory;
+    std::size_t bytes = 0;
+  };
+
+  /// Replaces the previous result of the awaited call's expression, once that call is complete.
+  void keep_awaited_result();
   std::coroutine_handle<> on_end() noexcept;
 
   coroutine_stack* stack_ = nullptr;
-  std::coroutine_handle<> awaiting_frame_;  ///< Null for a root.
-  /// Set by the return of run_for() and by on_end(), whichever is first. The second one continues
-  /// the awaiting coroutine. A loop over coroutines that never wait thus needs no tail calls.
-  std::atomic<bool> is_half_done_{false};
-  std::exception_ptr thrown_;
-  /// By source line, newest first. GCC tells no column, and no line has room for more than four
-  /// uses of `co_await`.
-  std::map<int, std::array<std::shared_ptr<const void>, 4>> kept_results_;
+  coroutine_join* join_ = nullptr;  ///< Null for a root.
+  kept_result awaited_;
+  std::vector<kept_result> kept_results_;
 };
 
 /// @internal The type in which a coroutine keeps its `Value`. A Reader needs an owner, because its
@@ -106,6 +157,84 @@ class coroutine_return<void> {
   void take_value() {}
 };
 
+/// @internal Opens a `coroutine` to those who run it.
+struct coroutine_access {
+  /// @internal Returns the frame of a coroutine that has not started.
+  template <class Value>
+  static coroutine_frame frame_of(coroutine<Value>& of) {
+    if (!of.frame_)
+      throw std::logic_error{"a coroutine can be awaited only once: call its function again"};
+    return {&of.frame_.promise(), of.frame_};
+  }
+  /// @internal Takes the frame away from its owner.
+  template <class Value>
+  static coroutine_frame release(coroutine<Value>& of) {
+    const auto frame = frame_of(of);
+    of.frame_ = {};
+    return frame;
+  }
+  /// @internal Moves the result out of a coroutine that has ended.
+  template <class Value>
+  static auto take_value(coroutine<Value>& of) {
+    return of.frame_.promise().take_value();
+  }
+};
+
+/// @internal Calls `f(owner)` for each owned_reader that `value` is or, as a result of when_all(),
+///   contains.
+template <class Value, class F>
+void for_each_owner(const Value&, const F&) {}
+/// @internal See the first overload.
+template <class T, class F>
+void for_each_owner(const owned_reader<T>& value, const F& f) {
+  if (value.owner()) f(value.owner());
+}
+/// @internal See the first overload.
+template <class T, class F>
+void for_each_owner(const std::vector<owned_reader<T>>& values, const F& f) {
+  for (const auto& each : values) for_each_owner(each, f);
+}
+/// @internal See the first overload.
+template <class... Values, class F>
+void for_each_owner(const std::tuple<Values...>& values, const F& f) {
+  std::apply([&](const auto&... each) { (for_each_owner(each, f), ...); }, values);
+}
+
+/// @internal Owns and awaits one coroutine.
+template <class Value>
+class coroutine_awaiter : public std::suspend_always {
+ public:
+  /// @internal Takes over `helper`.
+  explicit coroutine_awaiter(coroutine<Value>& helper) : helper_(std::move(helper)) {}
+
+  /// @internal Runs the helper. See await_site for `line`.
+  template <class Promise>
+  [[gnu::noinline]] bool await_suspend(std::coroutine_handle<Promise> awaiting,
+                                       int line = __builtin_LINE()) {
+    static_assert(std::is_base_of_v<coroutine_promise, Promise>,
+                  "only an understudy::coroutine can await one: start it with spawn()");
+    site_ = {line, __builtin_return_address(0)};
+    const auto frame = coroutine_access::frame_of(helper_);
+    return join_.run({&awaiting.promise(), awaiting}, {&frame, 1});
+  }
+  /// @internal Returns the helper's value, or throws its exception.
+  auto await_resume() {
+    join_.rethrow();
+    if constexpr (!std::is_void_v<Value>) {
+      auto value = coroutine_access::take_value(helper_);
+      auto& awaiting = join_.awaiting();
+      awaiting.release_results(site_);
+      for_each_owner(value, [&](const auto& owner) { awaiting.keep_result(site_, owner); });
+      return value;
+    }
+  }
+
+ private:
+  coroutine<Value> helper_;
+  coroutine_join join_;
+  await_site site_;
+};
+
 }  // namespace detail
 
 /// The return type of a function that uses `co_await`, and that yields a `Value` by `co_return`.
@@ -115,6 +244,9 @@ class coroutine_return<void> {
 /// returns the value, or throws the exception that has left the function. If `Value` is the Reader
 /// of a struct, it returns an owned_reader. When a plain actor ends, its suspended coroutines are
 /// destroyed before its object.
+///
+/// `co_await` and when_all() take only the call itself, and no variable, as for
+/// `folly::coro::now_task`. The call's temporary arguments then live as long as the coroutine.
 template <class Value = void>
 class [[nodiscard(
     "a coroutine does not run by itself: co_await it, or start it with "
@@ -123,58 +255,37 @@ class [[nodiscard(
   /// @internal The promise type that C++ requires.
   struct promise_type : detail::coroutine_promise, detail::coroutine_return<Value> {
     promise_type() {}  // NOLINT: an aggregate would be initialized from the arguments.
-    /// @internal Returns the owner of the frame.
-    coroutine get_return_object() { return coroutine{frame_handle::from_promise(*this)}; }
+    /// @internal Returns the frame. Some compilers would pass a `coroutine` on as a variable.
+    std::coroutine_handle<promise_type> get_return_object() {
+      return std::coroutine_handle<promise_type>::from_promise(*this);
+    }
   };
 
-  /// Takes over the coroutine of `other`.
-  coroutine(coroutine && other) noexcept : frame_(std::exchange(other.frame_, {})) {}
+  /// @internal Owns `frame`.
+  coroutine(std::coroutine_handle<promise_type> frame) : frame_(frame) {}  // NOLINT
+  /// Takes over the coroutine of `other`. Being explicit, this serves only containers.
+  explicit coroutine(coroutine && other) noexcept : frame_(std::exchange(other.frame_, {})) {}
+  /// @internal Explains why a variable cannot be passed on.
+  template <class Stored>
+  requires std::same_as<std::remove_cvref_t<Stored>, coroutine> coroutine(Stored &&) {  // NOLINT
+    static_assert(!sizeof(Stored),
+                  "a coroutine in a variable may outlive its arguments: await the call itself, as "
+                  "in co_await check(name), or run several with co_await when_all(a(), b())");
+  }
   /// Destroys the variables of the coroutine, unless they have ended.
   ~coroutine() {
     if (frame_) frame_.destroy();
   }
 
-  /// @internal With the next two functions, lets another `coroutine` await this one.
-  bool await_ready() const {
-    if (!frame_ || frame_.promise().stack_ != nullptr)
-      throw std::logic_error{"a coroutine can be awaited only once: call its function again"};
-    return false;
-  }
-  /// @internal See await_ready().
-  template <class Promise>
-  bool await_suspend(std::coroutine_handle<Promise> awaiting, int line = __builtin_LINE()) {
-    static_assert(std::is_base_of_v<detail::coroutine_promise, Promise>,
-                  "only an understudy::coroutine can await one: start it with spawn()");
-    awaiting_ = &awaiting.promise();
-    line_ = line;
-    return frame_.promise().run_for(*awaiting_, awaiting, frame_);
-  }
-  /// @internal See await_ready().
-  auto await_resume() {
-    auto& promise = frame_.promise();
-    if (promise.thrown_) std::rethrow_exception(promise.thrown_);
-    if constexpr (detail::struct_reader<Value>) {
-      auto value = promise.take_value();
-      awaiting_->keep_result(line_, value.owner());
-      return value;
-    } else {
-      return promise.take_value();
-    }
+  /// Lets another `coroutine` await `helper`.
+  friend detail::coroutine_awaiter<Value> operator co_await(coroutine helper) {
+    return detail::coroutine_awaiter<Value>{helper};
   }
 
  private:
-  friend class detail::coroutine_stack;
-  using frame_handle = std::coroutine_handle<promise_type>;
+  friend struct detail::coroutine_access;
 
-  explicit coroutine(frame_handle frame) : frame_(frame) {}
-  std::coroutine_handle<> release_as_root_of(detail::coroutine_stack & stack) {
-    frame_.promise().stack_ = &stack;
-    return std::exchange(frame_, {});
-  }
-
-  frame_handle frame_;
-  detail::coroutine_promise* awaiting_ = nullptr;
-  int line_ = 0;  ///< Of the `co_await`.
+  std::coroutine_handle<promise_type> frame_;
 };
 
 namespace detail {
@@ -198,8 +309,7 @@ coroutine<> run_spawned(std::unique_ptr<std::tuple<Function, Arguments...>> kept
   const auto create = [](Function& function, Arguments&... arguments) {
     return std::invoke(function, std::move(arguments)...);
   };
-  auto spawned = std::apply(create, *kept);
-  co_await std::move(spawned);
+  co_await std::apply(create, *kept);
 }
 
 #if __GNUC__ == 12

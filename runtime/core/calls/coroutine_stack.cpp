@@ -1,13 +1,12 @@
-// A *stack* is a chain of coroutines that await each other, from the *root* to the *innermost* one,
-// which waits for a call. Destroying the root's frame destroys all of them. A *step* is one run of
-// the stack from a resumption to its next wait.
+// Destroying the root's frame destroys all frames of a stack. A *step* is one run of the stack from
+// a resumption to its next wait.
 //
-// A stack ends in one of three ways, each of which leads to destroy_frames(): the root finishes,
-// the actor that has started it ends, or the awaited call drops its callback without running it.
+// A stack ends in one of four ways, each of which leads to destroy_frames(): the root finishes, the
+// actor that has started it ends, it is cancelled, or an awaited call drops its callback without
+// running it.
 
 #include "runtime/core/calls/coroutine_stack.hpp"
 
-#include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/coroutine.hpp"
 
 #include <utility>
@@ -18,8 +17,8 @@ namespace understudy::detail {
 /// stack any more, so it destroys the frames.
 class coroutine_stack::resumption {
  public:
-  resumption(std::weak_ptr<coroutine_stack> stack, std::coroutine_handle<> innermost)
-      : stack_(std::move(stack)), innermost_(innermost) {}
+  resumption(std::weak_ptr<coroutine_stack> stack, coroutine_frame waiting)
+      : stack_(std::move(stack)), waiting_(waiting) {}
   resumption(const resumption&) = delete;
   ~resumption() {
     if (const auto stack = stack_.lock()) stack->destroy_frames();
@@ -29,54 +28,82 @@ class coroutine_stack::resumption {
     // Forget the stack first, so that the destructor leaves the frames alone.
     const auto stack = std::exchange(stack_, {}).lock();
     // The frames are gone if the actor has ended in the meantime.
-    if (stack && stack->root_) stack->resume(innermost_);
+    if (!stack || !stack->root_ || stack->end_if_cancelled()) return;
+    waiting_.promise->keep_awaited_result();
+    stack->resume(waiting_.handle);
   }
   void cancel() { stack_.reset(); }
 
  private:
   std::weak_ptr<coroutine_stack> stack_;
-  std::coroutine_handle<> innermost_;
+  coroutine_frame waiting_;
 };
 
-void coroutine_stack::start(coroutine<void> root) {
+void coroutine_stack::start(coroutine<void>&& root) {
   // The actor's destructor is running, so nothing would ever resume or destroy the frames.
-  if (running_actor != nullptr && running_actor->stop_requested()) return;
+  actor_ = running_actor;
+  if (actor_ != nullptr && actor_->end.stop_requested()) return;
 
   // The stack owns itself while it waits, because nobody else may hold it.
-  root_ = root.release_as_root_of(*this);
+  const auto frame = coroutine_access::release(root);
+  frame.promise->stack_ = this;
+  root_ = frame.handle;
   self_ = shared_from_this();
+  request_ = request_link::current();
 
   // The local variables may refer to the actor's members, and so must end before those do.
-  if (running_actor != nullptr)
-    on_actor_end_.emplace(running_actor->get_token(), [this] { destroy_frames(); });
+  if (actor_ != nullptr)
+    on_actor_end_.emplace(actor_->end.get_token(), [this] { destroy_frames(); });
   resume(root_);
 }
 
-bool coroutine_stack::resume_on_completion(call_state& call, std::coroutine_handle<> innermost) {
-  const auto pending = std::make_shared<resumption>(weak_from_this(), innermost);
+void coroutine_stack::cancel() {
+  is_cancelled_ = true;
+  end_if_cancelled();
+}
+
+bool coroutine_stack::end_if_cancelled() {
+  if (!is_cancelled_ || !root_ || busy_frames_ > 0) return false;
+  const auto keep_alive = shared_from_this();
+  on_cancelled();
+  destroy_frames();
+  return true;
+}
+
+bool coroutine_stack::resume_on_completion(call_state& call, coroutine_frame waiting) {
+  const auto pending = std::make_shared<resumption>(weak_from_this(), waiting);
   shared_function<void()> callback = [pending] { pending->run(); };
+  // An awaitable of the application may have resumed the frame within the code of another request.
+  const auto on_behalf = request_.enter();
+  --busy_frames_;
   if (call.add_callback_if_pending(callback)) return true;
 
   // The call is complete, so the frame goes on by itself, and must survive the callback.
+  ++busy_frames_;
   pending->cancel();
   return false;
 }
 
-/// Continues the stack at its innermost coroutine, until it waits again or ends.
-///
-/// Outside an actor, another thread may continue the stack as soon as it waits. This function
-/// therefore touches no member after a step that has not thrown.
-void coroutine_stack::resume(std::coroutine_handle<> innermost) {
+/// Continues `frame`, until the stack waits again or ends.
+void coroutine_stack::resume(std::coroutine_handle<> frame) {
   const auto keep_alive = shared_from_this();
+  // A client's thread may continue one branch while the program's thread still starts the next.
+  std::unique_lock lock{step_mutex_, std::defer_lock};
+  if (actor_ == nullptr) lock.lock();
+  ++busy_frames_;
   run_step([&] {
     try {
-      innermost.resume();
+      frame.resume();
     } catch (...) {
       // A coroutine whose exception has left resume() never reaches its end, so clean up here.
       destroy_frames();
       throw;
     }
   });
+
+  // A frame now waits for an awaitable of the application, which resumes it without telling us.
+  if (actor_ != nullptr && root_ && busy_frames_ > 0)
+    if (const auto request = request_.lock()) request->lose_track();
 }
 
 void coroutine_stack::on_root_exception() {
@@ -89,6 +116,25 @@ void coroutine_stack::on_root_end() noexcept {
   // An empty step lets a subclass see the end, even if no step of this stack is running.
   run_step([] {});
   destroy_frames();
+}
+
+void coroutine_stack::charge(std::size_t bytes) {
+  if (actor_ != nullptr) actor_->coroutine_bytes += bytes;
+}
+
+void coroutine_stack::release_result(std::shared_ptr<result_memory> result, std::size_t bytes) {
+  if (actor_ == nullptr) return;
+  actor_->coroutine_bytes -= bytes;
+  if (!actor_->poisons_results || result.use_count() > 1 || !result->poison()) return;
+
+  // Any size will do that holds the results of a test's loop, and that an endless loop can afford.
+  constexpr std::size_t quarantine_bytes_max = 1u << 20;
+  while (quarantined_bytes_ > quarantine_bytes_max) {
+    quarantined_bytes_ -= quarantine_.front()->size_bytes();
+    quarantine_.pop_front();
+  }
+  quarantined_bytes_ += result->size_bytes();
+  quarantine_.push_back(std::move(result));
 }
 
 void coroutine_stack::destroy_frames() {

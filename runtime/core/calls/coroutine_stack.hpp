@@ -1,16 +1,21 @@
 #pragma once
-/// One started coroutine, the *root*, with the chain of coroutines that it awaits. Like the stack
-/// of a thread, the chain runs, waits and ends as a whole: each frame owns the frame that it
-/// awaits.
+/// One started coroutine, the *root*, with the coroutines that it awaits. Like the stack of a
+/// thread, they end as a whole: each frame owns the frames that it awaits. With when_all(), the
+/// stack branches, and several frames wait at the same time.
 ///
 /// A stack owns itself from start() until its root ends. It ends earlier if the plain actor that
-/// has started it ends, or if the call that it awaits will never complete.
+/// has started it ends, if it is cancelled, or if a call that it awaits will never complete.
+
+#include "runtime/core/calls/call_transport.hpp"
 
 #include <kj/function.h>
 
+#include <atomic>
 #include <coroutine>
 #include <functional>
+#include <list>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <stop_token>
 
@@ -21,43 +26,79 @@ class coroutine;
 
 namespace detail {
 
-class call_state;
+class coroutine_promise;
 
-/// The plain actor whose code this thread is running, or null. Is stopped when that actor ends.
-inline constinit thread_local const std::stop_source* running_actor = nullptr;
+/// What one object of a plain actor shares with its coroutines.
+struct actor_lifetime {
+  std::stop_source end;  ///< Is stopped when the actor ends.
+  /// The memory that the coroutines keep: the results of `co_await`, and the handlers' requests.
+  std::atomic<std::size_t> coroutine_bytes{0};
+  bool poisons_results = false;  ///< True in tests. See result_memory::poison().
+};
+
+/// The plain actor whose code this thread is running, or null.
+inline constinit thread_local actor_lifetime* running_actor = nullptr;
+
+/// A coroutine of any type.
+struct coroutine_frame {
+  coroutine_promise* promise = nullptr;
+  std::coroutine_handle<> handle;
+};
 
 class coroutine_stack : public std::enable_shared_from_this<coroutine_stack> {
  public:
   virtual ~coroutine_stack() = default;
 
   /// Runs `root` until it first waits. Like each later step, passes on an exception of `root`.
-  void start(coroutine<void> root);
-  /// Continues `innermost`, a frame of this stack, when `call` completes.
-  /// @returns false if the call is complete already, and the frame must continue by itself.
-  bool resume_on_completion(call_state& call, std::coroutine_handle<> innermost);
-
-  /// Is called by the root, inside the `catch` of an exception that has left it.
-  void on_root_exception();
-  /// Is called by the root at its end. Destroys the root's frame.
-  void on_root_end() noexcept;
+  void start(coroutine<void>&& root);
+  /// Ends the stack as soon as all its frames wait for calls, jobs or pauses. A frame that waits
+  /// for an awaitable of the application must stay, because that may still resume it. Until then
+  /// the others run on too, since they may hold what that frame waits for.
+  void cancel();
 
  protected:
   /// Runs the code from one `co_await` to the next, which throws what the root has thrown. An
   /// application's own awaitable resumes its frame directly, so the exception and the end of the
   /// root are steps too, which may be nested in another step.
   virtual void run_step(kj::FunctionParam<void()> step) { step(); }
+  /// Is called once cancel() has taken effect.
+  virtual void on_cancelled() {}
   bool has_root_ended() const { return has_root_ended_; }
 
  private:
+  friend class coroutine_join;
+  friend class coroutine_promise;
   class resumption;
 
-  void resume(std::coroutine_handle<> innermost);
+  /// Continues `waiting`, a frame of this stack, when `call` completes.
+  /// @returns false if the call is complete already, and the frame must continue by itself.
+  bool resume_on_completion(call_state& call, coroutine_frame waiting);
+  /// Is called by the root, inside the `catch` of an exception that has left it.
+  void on_root_exception();
+  /// Is called by the root at its end. Destroys the root's frame.
+  void on_root_end() noexcept;
+  void charge(std::size_t bytes);
+  /// Drops a result for which charge() has counted `bytes`.
+  void release_result(std::shared_ptr<result_memory> result, std::size_t bytes);
+
+  void resume(std::coroutine_handle<> frame);
+  /// Returns true if it has ended the stack.
+  bool end_if_cancelled();
   void destroy_frames();
 
   std::coroutine_handle<> root_;
   bool has_root_ended_ = false;
+  bool is_cancelled_ = false;
+  /// The frames that run, or that wait for an awaitable of the application.
+  std::atomic<std::size_t> busy_frames_{0};
   std::shared_ptr<coroutine_stack> self_;
+  request_link request_;             ///< The request for which the root was started.
+  actor_lifetime* actor_ = nullptr;  ///< Null outside a plain actor.
   std::optional<std::stop_callback<std::function<void()>>> on_actor_end_;
+  std::recursive_mutex step_mutex_;  ///< Only outside a plain actor.
+  /// Poisoned results stay allocated for a while, or the next reply would take their place.
+  std::list<std::shared_ptr<result_memory>> quarantine_;
+  std::size_t quarantined_bytes_ = 0;
 };
 
 }  // namespace detail

@@ -173,7 +173,7 @@ constexpr bool check_answer_handler() {
 /// Makes the Reader that `handler` yields the root of `reply`.
 template <class Reader>
 coroutine<> await_reply(coroutine<Reader> handler, capnp::MessageBuilder& reply) {
-  const auto value = co_await std::move(handler);
+  const auto value = co_await coroutine<Reader>(std::move(handler));
   reply.setRoot(value);
 }
 
@@ -184,11 +184,13 @@ void call_handler(T& receiver, invocation& run) {
     run.reply.initRoot<no_reply>();
     receiver.on(Message{run});
   } else if constexpr (find_handler<T, typename Message::Reader>::returns_reply) {
-    auto result = receiver.on(run.body.getAs<Message>());
-    if constexpr (is_coroutine<decltype(result)>)
-      run.handler.emplace(await_reply(std::move(result), run.reply));
-    else
+    const auto request = run.body.getAs<Message>();
+    if constexpr (is_coroutine<decltype(receiver.on(request))>) {
+      run.handler.emplace(await_reply(receiver.on(request), run.reply));
+    } else {
+      auto result = receiver.on(request);
       run.reply.setRoot(result);
+    }
   } else {
     using shape = find_handler<T, typename Message::Reader>;
     using second = typename shape::second;

@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 
@@ -45,7 +46,7 @@ constexpr bool is_handler_bug(message::Reason reason) {
 /// Such a rejection says nothing against the node that has passed it on.
 constexpr bool is_admission_refusal(message::Reason reason) {
   return reason == message::Reason::OVERLOADED || reason == message::Reason::FROZEN ||
-         reason == message::Reason::RESTORING;
+         reason == message::Reason::RESTORING || reason == message::Reason::UNAVAILABLE;
 }
 
 /// The result of one request. The views are valid only during the outcome callback.
@@ -120,6 +121,22 @@ struct call_outcome {
             {},
             std::string{source.code()}};
   }
+};
+
+/// The exception that call_result::reply() throws if its call is not done. If the code of a request
+/// to a plain actor does not catch it, the failure is passed on to that request's caller, and the
+/// actor runs on (docs/reference/actors.md). It is no `rejected`, because the call may have run.
+class call_failure : public std::runtime_error {
+ public:
+  /// Creates the exception for a call that has ended with `failed`.
+  explicit call_failure(const call_outcome& failed)
+      : std::runtime_error("the call is not done: " + failed.text), outcome_(failed) {}
+
+  /// Returns how the call has ended.
+  const call_outcome& outcome() const { return outcome_; }
+
+ private:
+  call_outcome outcome_;
 };
 
 /// Receives the outcome of a call. The reference saves a move in each layer that passes it on.

@@ -12,6 +12,47 @@
 
 namespace understudy {
 
+namespace detail {
+
+/// @internal The owner of the memory to which the result of a `co_await` refers. A coroutine keeps
+///   the latest result of each `co_await` expression, so that a Reader can outlive the temporary
+///   from which it was taken, as in `auto name = (co_await read(user)).reply().getName();`.
+class result_memory {
+ public:
+  virtual ~result_memory() = default;
+
+  /// @internal Returns the bytes that the result holds, for the memory account.
+  virtual std::size_t size_bytes() const = 0;
+  /// @internal Makes each further use of the result fail. Only tests do this, and only to a result
+  /// that nobody owns any more. Returns false if the result is not of a kind that can be poisoned.
+  virtual bool poison() { return false; }
+
+ protected:
+  /// @internal Overwrites memory with a pattern that is neither a plausible number nor a valid
+  /// pointer of Cap'n Proto. Under AddressSanitizer, reading it is an error.
+  static void poison_bytes(const void* bytes, std::size_t size);
+};
+
+/// @internal The message into which an owned_reader copies a struct.
+struct copied_message final : result_memory {
+  ~copied_message() noexcept override {}  // NOLINT: that of `message` is declared to throw.
+
+  /// @internal See result_memory.
+  std::size_t size_bytes() const override {
+    return sizeof *this + message.sizeInWords() * sizeof(capnp::word);
+  }
+  /// @internal See result_memory.
+  bool poison() override {
+    for (const auto each : message.getSegmentsForOutput())
+      poison_bytes(each.begin(), each.asBytes().size());
+    return true;
+  }
+
+  mutable capnp::MallocMessageBuilder message{64};  ///< Its sizeInWords() is not const.
+};
+
+}  // namespace detail
+
 /// The Reader of a struct `T`, which shares the ownership of its message, like `capnp::Response`.
 /// The texts, lists and structs that it returns are valid while any copy of it exists.
 template <class T>
@@ -21,19 +62,19 @@ class owned_reader : public T::Reader {
   owned_reader() = default;
   /// Copies the struct `source`.
   owned_reader(typename T::Reader source) {  // NOLINT(google-explicit-constructor)
-    const auto copy = std::make_shared<capnp::MallocMessageBuilder>(64);
-    copy->setRoot(source);
-    *this = {copy->getRoot<T>().asReader(), copy};
+    const auto copy = std::make_shared<detail::copied_message>();
+    copy->message.setRoot(source);
+    *this = {copy->message.template getRoot<T>().asReader(), copy};
   }
   /// @internal Refers to `root`, whose memory belongs to `owner`.
-  owned_reader(typename T::Reader root, std::shared_ptr<const void> owner)
+  owned_reader(typename T::Reader root, std::shared_ptr<detail::result_memory> owner)
       : T::Reader(root), owner_(std::move(owner)) {}
 
   /// @internal Returns the owner of the message.
-  const std::shared_ptr<const void>& owner() const { return owner_; }
+  const std::shared_ptr<detail::result_memory>& owner() const { return owner_; }
 
  private:
-  std::shared_ptr<const void> owner_;
+  std::shared_ptr<detail::result_memory> owner_;
 };
 
 namespace detail {

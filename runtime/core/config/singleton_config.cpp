@@ -19,6 +19,7 @@ constexpr unsigned singleton_lease_heartbeats = 10;
 singleton_config default_singleton(std::string name, const timing& timings) {
   singleton_config config{default_group(timings, singleton_lease_heartbeats)};
   config.name = std::move(name);
+  config.drain_timeout = timings.stop_timeout();
   return config;
 }
 

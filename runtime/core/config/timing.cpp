@@ -12,6 +12,10 @@ milliseconds timing::handler_timeout() const {
   return std::max(2 * request_timeout, milliseconds{10'000});
 }
 
+milliseconds timing::stop_timeout() const {
+  return std::max(request_timeout, timing{}.request_timeout);
+}
+
 std::optional<timing> timing::profile(std::string_view name) {
   // The defaults of the struct are the profile for one machine.
   if (name == "local") return timing{};

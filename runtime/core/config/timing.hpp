@@ -35,6 +35,9 @@ struct timing {
   /// Returns how long one handler may run before its node aborts: `stall_timeout` if that is set,
   /// and otherwise twice `request_timeout`, but at least 10 s.
   std::chrono::milliseconds handler_timeout() const;
+  /// Returns the time in which a plain actor must end its stop() and its open requests. That is
+  /// `request_timeout`, after which the usual callers have given up, but at least 5 s.
+  std::chrono::milliseconds stop_timeout() const;
 
   /// Returns the default intervals and timeouts of the named preset: "fast", "local", "lan" or
   /// "wan". Returns nullopt for any other name.

@@ -10,6 +10,7 @@
 
 #include <understudy/options.hpp>
 #include <understudy/ref.hpp>
+#include <understudy/when_all.hpp>  // IWYU pragma: export
 
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/coroutine.hpp"  // IWYU pragma: export
@@ -30,13 +31,12 @@ namespace understudy {
 namespace detail {
 
 /// @internal Makes `call` resume `suspended`. Returns false if the call is complete already. See
-///   coroutine_promise::keep_result() for `line` and `result`.
+///   coroutine_promise::await_call() for `site` and `result`.
 template <class Promise>
-bool await_call(call_state& call, std::coroutine_handle<Promise> suspended, int line,
-                std::shared_ptr<const void> result) {
+bool await_call(call_state& call, std::coroutine_handle<Promise> suspended, await_site site,
+                std::shared_ptr<result_memory> result) {
   if constexpr (std::is_base_of_v<coroutine_promise, Promise>) {
-    suspended.promise().keep_result(line, std::move(result));
-    return suspended.promise().stack().resume_on_completion(call, suspended);
+    return suspended.promise().await_call(call, suspended, site, std::move(result));
   } else {  // The application owns the frames of its own coroutine types.
     shared_function<void()> resume = [suspended] { suspended.resume(); };
     return call.add_callback_if_pending(resume);
@@ -76,9 +76,10 @@ class call_result {
   /// Returns true if the request may or may not have been executed.
   bool unknown() const { return outcome() == outcome_kind::unknown; }
   /// Returns why the call is rejected or unknown. FAILED and FORBIDDEN mean that the handler threw
-  /// `rejected` or `forbidden`, and INTERNAL_ERROR that it threw another exception. A retry cannot
-  /// help after UNPROCESSABLE (a limit, or no handler), or after FORGOTTEN: the service no longer
-  /// has the outcome of an earlier attempt under the same idempotency key.
+  /// `rejected` or `forbidden`, UNAVAILABLE that it threw `unavailable`, and INTERNAL_ERROR that it
+  /// threw another exception. A retry cannot help after UNPROCESSABLE (a limit, or no handler), or
+  /// after FORGOTTEN: the service no longer has the outcome of an earlier attempt under the same
+  /// idempotency key.
   message::Reason reason() const { return result().reason; }
   /// Returns the explanation of an outcome other than done.
   std::string error_message() const { return result().text; }
@@ -102,7 +103,9 @@ class call_result {
   std::string session_token() const { return result().session_token; }
 
   /// Returns the reply, as a `Reply::Reader` that keeps the message alive.
-  /// @throws std::logic_error if the call is not done.
+  /// @throws call_failure if the call has another outcome than done. In a request's handler, that
+  ///   passes the failure on to the request's caller.
+  /// @throws std::logic_error if the call is pending.
   owned_reader<Reply> reply() const {
     if constexpr (std::is_same_v<Reply, capnp::AnyPointer>)
       return {state_->reply(), state_};
@@ -110,7 +113,7 @@ class call_result {
       return {state_->reply().template getAs<Reply>(), state_};
   }
   /// For caller::read(): returns true if the entity exists.
-  /// @throws std::logic_error if the call is not done.
+  /// Throws as reply() does.
   bool exists() const { return !state_->reply().isNull(); }
 
   /// Calls `f(call_result)` when the call completes, or immediately if the call is complete.
@@ -136,10 +139,11 @@ class call_result {
   /// @internal With the next two functions, makes `co_await` return this handle once the call has
   ///   completed. The coroutine resumes where a callback of then() would run.
   bool await_ready() const { return false; }
-  /// @internal See await_ready(). `line` is that of the `co_await`.
+  /// @internal See await_ready(), and detail::await_site for `line`.
   template <class Promise>
-  bool await_suspend(std::coroutine_handle<Promise> suspended, int line = __builtin_LINE()) const {
-    return detail::await_call(*state_, suspended, line, state_);
+  [[gnu::noinline]] bool await_suspend(std::coroutine_handle<Promise> suspended,
+                                       int line = __builtin_LINE()) const {
+    return detail::await_call(*state_, suspended, {line, __builtin_return_address(0)}, state_);
   }
   /// @internal See await_ready().
   call_result await_resume() const { return *this; }
@@ -264,8 +268,9 @@ class caller {
                   "only an entity can send to an effect");
     static_assert(detail::receives<T, Request>,
                   "the receiver does not list this request in `requests` or `messages`");
-    return start<Request, detail::reply_of<T, Request>>({typeid(T).name(), to.key()},
-                                                        std::forward<Fill>(fill), options);
+    constexpr bool is_query = detail::find_handler<T, typename Request::Reader>::is_const;
+    return start<Request, detail::reply_of<T, Request>>(
+        {typeid(T).name(), to.key()}, std::forward<Fill>(fill), options, is_query);
   }
   /// Like the previous function, with the default options. A default argument would not do, because
   /// GCC 12 destroys it wrongly in a `co_await` expression.
@@ -306,7 +311,7 @@ class caller {
     auto request = make_request<Request, reply>({typeid(T).name(), to.key()}, detail::no_fill{});
     request.options.on_behalf_of = on_behalf_of;
     request.resume = std::move(id);
-    return call_result<reply>{transport().start_call(std::move(request))};
+    return result_for<reply>(transport().start_call(std::move(request)), /*may_write=*/true);
   }
 
   /// Like the previous function, for a call that was made for no end user.
@@ -324,7 +329,7 @@ class caller {
                                  .reply = capnp::Schema::from<state>(),
                                  .options = options};
     request.options.read_only = true;
-    return call_result<state>{transport().start_call(std::move(request))};
+    return result_for<state>(transport().start_call(std::move(request)), /*may_write=*/false);
   }
   /// Like the previous function, with the default options.
   template <class T>
@@ -354,7 +359,8 @@ class caller {
   /// without gaps or repeats. Each request then gets the cursor of the previous reply, and `f`
   /// receives the first reply and each reply whose cursor has moved.
   ///
-  /// The watch ends if the handler throws, or if a multi-writer service is asked for a stream.
+  /// The watch ends if the handler throws anything but `unavailable`, or if a multi-writer service
+  /// is asked for a stream.
   /// @param of the entity, which need not exist yet.
   /// @param fill a function `fill(Request::Builder)` that writes the first request.
   /// @param f a function `f(Reply::Reader)`, or `f(const update<Reply>&)` to learn also whether the
@@ -377,7 +383,8 @@ class caller {
 
   /// Starts the coroutine `function(arguments...)`, and returns as soon as it waits or ends, as in
   /// `spawn(&session::log_in, name)`. Nobody awaits the coroutine, so an exception that leaves it
-  /// counts like one from a callback. In a plain actor, the coroutine ends with the actor.
+  /// counts like one from a callback. In a plain actor, the coroutine may outlive the request that
+  /// spawns it, and ends with the actor.
   /// @param function a member function of this object, a free function, or a lambda that captures
   ///   at most `this`.
   /// @param arguments are copied or moved, like those of std::thread, and live until the coroutine
@@ -440,9 +447,19 @@ class caller {
   }
 
   template <class Request, class Reply, class Fill>
-  call_result<Reply> start(detail::call_address&& to, Fill fill, const submit_options& options) {
-    return call_result<Reply>{
-        transport().start_call(make_request<Request, Reply>(std::move(to), fill, options))};
+  call_result<Reply> start(detail::call_address&& to, Fill fill, const submit_options& options,
+                           bool is_query = false) {
+    const bool may_write = !is_query && !options.read_only && options.reads.allows_writes();
+    return result_for<Reply>(
+        transport().start_call(make_request<Request, Reply>(std::move(to), fill, options)),
+        may_write);
+  }
+
+  template <class Reply>
+  static call_result<Reply> result_for(std::shared_ptr<detail::call_state> started,
+                                       bool may_write) {
+    started->belong_to_current_request(may_write);
+    return call_result<Reply>{std::move(started)};
   }
 
   template <class State, class F>

@@ -263,6 +263,11 @@ class entity {
   typename Reply::Builder reply(text_view id) {
     return run_->actions->add_reply(id, capnp::Schema::from<Reply>()).template initAs<Reply>();
   }
+  /// Like the previous function, with a copy of `answer` as the reply.
+  template <class Reply>
+  void reply(text_view id, typename Reply::Reader answer) {
+    run_->actions->add_reply(id, capnp::Schema::from<Reply>()).template setAs<Reply>(answer);
+  }
   /// Returns true if this entity has not replied to the request `id` yet, and no cancellation has
   /// ended it.
   bool is_open(text_view id) const { return run_->actions->is_open(id); }

@@ -96,6 +96,16 @@ struct forbidden : rejected {
       : rejected{text, std::move(code)} {}
 };
 
+/// The exception that a request's handler throws if it cannot serve for now, for example without
+/// its database. The client receives the message and the reason `unavailable`, which is status 503
+/// over HTTP. An entity's changes are discarded. An instance of a plain actor counts as refusing,
+/// and an idempotent call goes on to another one. It is no `rejected`, because a retry may succeed.
+struct unavailable : std::runtime_error {
+  /// Creates the exception with a `text` for people.
+  [[nodiscard("throw the exception")]] explicit unavailable(const std::string& text)
+      : std::runtime_error(text) {}
+};
+
 /// Returns `value + amount`. Use it for amounts that a client chooses, because a plain sum that
 /// overflows wraps around, or is undefined.
 /// @throws rejected if the sum does not fit into the type of `value`.

@@ -7,14 +7,18 @@
 /// | the instance | an ordinary call | an idempotent call |
 /// |---|---|---|
 /// | refuses the call before a handler has seen it | goes on | goes on |
-/// | has no room for the handler's job | is rejected | goes on |
-/// | is gone, or its node is unreachable | is unknown, or waits | is repeated |
-/// | throws, or crashes its node | is unknown | is unknown |
+/// | is unavailable, or has no room for the handler's job | is rejected | goes on |
+/// | is gone, fails in other code, or its node is unreachable | is unknown, or waits | is repeated
+/// | | throws in this call, or crashes its node | is unknown | is unknown |
+///
+/// An instance may only pass on that its callee is unavailable. The call then goes on only within
+/// the retry budget, because the next instance will probably ask the same callee.
 ///
 /// A request that is parked after a crash is rejected. All nodes park it, except for one that has
 /// not heard of the crash yet, and that node would crash too.
 
 #include "messages/ids.hpp"
+#include "runtime/core/calls/answer_source.hpp"
 #include "runtime/core/calls/outcome.hpp"
 #include "runtime/core/time.hpp"
 
@@ -40,17 +44,24 @@ enum class answer_effect : unsigned char {
   repeats,  ///< The call may have been executed, and is repeated within the retry budget.
 };
 
-/// Returns what the `outcome` of an attempt means for `call`. `has_started` is false if the
-/// instance has answered before the request reached its handler.
+/// Returns true if the `outcome` of an attempt speaks against the instance that has sent it. A
+/// handler that rejects a request is working, and so is one whose callee has failed.
+inline bool counts_toward_ejection(const call_outcome& outcome, answer_source source) {
+  if (outcome.kind == outcome_kind::done || source == answer_source::callee) return false;
+  return !is_handler_rejection(outcome.reason);
+}
+
+/// Returns what the `outcome` of an attempt means for `call`.
 inline answer_effect effect_of_answer(const spread_call& call, const call_outcome& outcome,
-                                      bool has_started) {
+                                      answer_source source) {
   using message::Reason;
   if (outcome.kind == outcome_kind::rejected) {
-    const bool may_go_on =
-        !has_started || (call.is_idempotent && outcome.reason == Reason::OVERLOADED);
+    const bool is_temporary =
+        outcome.reason == Reason::OVERLOADED || outcome.reason == Reason::UNAVAILABLE;
+    const bool may_go_on = source == answer_source::host || (call.is_idempotent && is_temporary);
     return may_go_on ? answer_effect::goes_on : answer_effect::ends_call;
   }
-  // An instance that has thrown reports another reason for each of its open requests.
+  // The request that has failed its instance has another reason, and so cannot fail the next one.
   const bool is_gone =
       outcome.reason == Reason::STOPPING || outcome.reason == Reason::SESSION_EXPIRED;
   return is_gone && call.is_idempotent ? answer_effect::repeats : answer_effect::ends_call;

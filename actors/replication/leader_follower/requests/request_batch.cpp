@@ -84,6 +84,7 @@ bool observes_state(const request_reply& reply) {
   if (reply.outcome == message::Outcome::DONE || reply.is_repeated_write) return true;
   if (reply.is_final && reply.outcome == message::Outcome::REJECTED) return true;
   return is_handler_rejection(reply.reason) || reply.reason == message::Reason::INTERNAL_ERROR ||
+         reply.reason == message::Reason::UNAVAILABLE ||
          reply.reason == message::Reason::PRECONDITION_FAILED;
 }
 

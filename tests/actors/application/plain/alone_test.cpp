@@ -45,7 +45,7 @@ TEST(AloneCalls, AreRejectedForAnInvalidTimeout) {
   EXPECT_TRUE(lone.it.probe(us::ref<puppet>{"b"}).empty());
 }
 
-TEST(AloneActor, DrainsItsRequestsOnlyAsASingleton) {
+TEST(AloneActor, DrainsItsRequestsInEachPlacement) {
   const auto outcome_after_stop = [](const us::alone_options& options) {
     lone_puppet lone{options};
     const auto open = lone.it.call<Locate>([](auto) {}, {.timeout = 1min});
@@ -53,7 +53,8 @@ TEST(AloneActor, DrainsItsRequestsOnlyAsASingleton) {
     lone.it.advance(10s);
     return open.outcome();
   };
-  EXPECT_EQ(outcome_after_stop({.job_duration = 4s}), us::outcome_kind::unknown);
+  EXPECT_EQ(outcome_after_stop({.job_duration = 4s}), us::outcome_kind::done);
+  EXPECT_EQ(outcome_after_stop({.job_duration = 6s}), us::outcome_kind::unknown);
   EXPECT_EQ(outcome_after_stop({.job_duration = 4s, .is_singleton = true}), us::outcome_kind::done);
   EXPECT_EQ(outcome_after_stop({.job_duration = 6s, .is_singleton = true}),
             us::outcome_kind::unknown);

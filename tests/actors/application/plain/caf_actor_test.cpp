@@ -137,7 +137,7 @@ TEST(CafActors, AreReplacedAfterAFailureWhoseCallerGetsUnknown) {
       const auto behind = client.call<Add>(to, amount_of(0));
       cluster.advance(1s);
       EXPECT_EQ(failed.outcome(), us::outcome_kind::unknown) << act;
-      EXPECT_EQ(failed.reason() == us::message::Reason::INTERNAL_ERROR, act == 1);
+      EXPECT_EQ(failed.reason() == us::message::Reason::INTERNAL_ERROR, act == 1 || act == 3);
       EXPECT_TRUE(act == 3 || behind.outcome() != us::outcome_kind::unknown) << act;
       EXPECT_TRUE(client.call<Add>(to, amount_of(0)).wait().done()) << act;
     }

@@ -56,6 +56,7 @@ struct teller : us::connection {
         case 'A': write(peer().address); break;
         case 'L': call<Add>(shared_tank).then([this](auto) { close(); }); break;
         case 'M': after(1ms, [this] { on_bytes(std::string(11'000, 'C')); }); break;
+        case 'K': spawn(&teller::keep_result); break;
         case 'Q': close(); break;
         case 'X': throw std::runtime_error{"on purpose"};
         default: write({&command, 1});
@@ -69,6 +70,10 @@ struct teller : us::connection {
     ++seen.results;
     seen.failures += !added.done();
     write(added.done() ? "c" : "!");
+  }
+  us::coroutine<> keep_result() {
+    co_await run_job([] { return std::string(100'000, '.'); });
+    co_await after(1h);
   }
   void show(Add::Reader state) {
     ++seen.notifications;
@@ -362,6 +367,13 @@ TEST_F(Connections, CountTheirWaitingJobsAsMemory) {
   EXPECT_GT(hoard->account().held(buffers), hoard->bytes());
 }
 
+TEST_F(Connections, CountTheResultsThatTheirCoroutinesKeep) {
+  const auto hoard = hoard_buffers();
+  const auto client = send("K");
+  cluster.advance(500ms);
+  EXPECT_GE(hoard->account().held(buffers), hoard->bytes() + 100'000);
+}
+
 TEST_F(Connections, StayWithinTheBudgetWhenOneChangeReachesManySlowClients) {
   const auto hoard = hoard_buffers();
   const auto budget = hoard->account().guaranteed();
@@ -463,8 +475,10 @@ TEST(LoneConnection, StopsAndFailsAsInACluster) {
   us::alone<teller> stopped{"a", &seen};
   stopped.send("C");
   stopped.stop();
+  stopped.advance(4s);
+  EXPECT_EQ(stopped.written(), "") << "the pending call may still end in time";
   stopped.advance(1s);
-  EXPECT_EQ(stopped.written(), "bye") << "a call without a result delays the stop only briefly";
+  EXPECT_THAT(stopped.written(), testing::EndsWith("bye"));
   us::alone<teller> failing{"a", &seen};
   EXPECT_THROW(failing.send("X"), us::actor_failure);
   EXPECT_FALSE(failing.is_open());

@@ -8,3 +8,26 @@ struct Play { script @0 :UInt32; }  # Runs a function of the test in a puppet.
 struct Add { amount @0 :Int32; }
 struct Locate {}
 struct Location { node @0 :Text; epoch @1 :UInt64; }
+
+# See endings_test.cpp.
+enum Ending {
+  reply @0;
+  reject @1;
+  forbid @2;
+  unavailable @3;
+  passRejection @4;
+  passUnavailable @5;
+  passBug @6;
+  passUnknown @7;
+  unavailableAfterWrite @8;
+  unavailableBesideCall @9;
+  passAfterWrite @10;
+  dropResponder @11;
+  throw @12;
+  throwInJob @13;
+  outliveActor @14;
+  timeOut @15;
+  unavailableInJob @16;
+}
+struct End { how @0 :Ending; }
+struct EndInCallback { how @0 :Ending; }

@@ -36,7 +36,7 @@ TEST(Dispatcher, AddsTheCountsOfTheWorkers) {
   EXPECT_EQ(total.reply().getCount(), dispatcher::parts);
 }
 
-TEST(Dispatcher, RejectsARequestWhoseSearchFails) {
+TEST(Dispatcher, PassesOnTheFailureOfASearch) {
   us::alone<dispatcher> it{"a"};
   const auto total = it.call<CountPrimes>(below(1000));
   it.probe(us::ref<worker>{}).expect<Search>().reject("no room");

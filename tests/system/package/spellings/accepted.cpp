@@ -192,12 +192,15 @@ TEST(Coroutines, WorkOrEndWithTheirActorAtEachSuspension) {
         if (is_done) {
           EXPECT_EQ(call.reply().getText(), long_text);
         }
-        if (how == ending::failure)
+        if (how == ending::failure) {
           EXPECT_THROW(it.call<Get>(), us::actor_failure);
-        else
+          EXPECT_TRUE(is_done || call.unknown());
+        } else {
           it.stop();
+          it.advance(5s);  // The open request may still end in this time.
+          EXPECT_TRUE(call.completed());
+        }
         EXPECT_EQ(witness::count, 0);
-        EXPECT_TRUE(is_done || call.unknown());
         // Late replies, jobs and timers must find nothing to resume.
         for (int i = 0; i < 4; ++i) take_step(it);
       }
@@ -319,7 +322,7 @@ struct endless_goodbye : keeper<us::connection> {
 TEST(Stop, OfAConnectionIsBounded) {
   us::alone<endless_goodbye> it{"a"};
   EXPECT_EQ(witness::count, 1);
-  it.advance(4s);
+  it.advance(5s);
   EXPECT_EQ(witness::count, 0);
   EXPECT_FALSE(it.is_open());
 }

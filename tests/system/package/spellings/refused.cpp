@@ -42,6 +42,20 @@ struct careless : us::connection {
     // error: needs std::ref
     spawn(&careless::count, total);
   }
+  us::coroutine<int> check(const std::string& name);
+  us::coroutine<bool> verify(const std::string& name);
+  us::coroutine<char> inspect(const std::string& name);
+  us::coroutine<> outlive_arguments(std::string name) {
+    auto checked = check(name + "!");
+    // error: a coroutine in a variable may outlive its arguments
+    co_await checked;
+    auto verified = verify(name + "!");
+    // error: a coroutine in a variable may outlive its arguments
+    co_await std::move(verified);
+    auto inspected = inspect(name + "!");
+    // error: a coroutine in a variable may outlive its arguments
+    co_await us::when_all(std::move(inspected), work());
+  }
   void pass_coroutines_as_callbacks() {
     // error: a callback cannot be a coroutine
     after(1s, [this]() -> us::coroutine<> { co_await work(); });

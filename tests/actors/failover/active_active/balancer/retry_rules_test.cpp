@@ -6,6 +6,8 @@
 namespace understudy {
 namespace {
 
+using enum answer_source;
+
 using namespace std::chrono_literals;
 
 const spread_call ordinary_call{.is_idempotent = false};
@@ -13,25 +15,25 @@ const spread_call idempotent_call{.is_idempotent = true};
 
 TEST(RetryRules, PassOnEachCallThatNoHandlerHasSeen) {
   const call_outcome refusal{outcome_kind::rejected, message::Reason::OVERLOADED};
-  EXPECT_EQ(effect_of_answer(ordinary_call, refusal, false), answer_effect::goes_on);
-  EXPECT_EQ(effect_of_answer(ordinary_call, refusal, true), answer_effect::ends_call);
-  EXPECT_EQ(effect_of_answer(idempotent_call, refusal, true), answer_effect::goes_on);
+  EXPECT_EQ(effect_of_answer(ordinary_call, refusal, host), answer_effect::goes_on);
+  EXPECT_EQ(effect_of_answer(ordinary_call, refusal, handler), answer_effect::ends_call);
+  EXPECT_EQ(effect_of_answer(idempotent_call, refusal, handler), answer_effect::goes_on);
 }
 
 TEST(RetryRules, NeverPassOnAHandlersRejectionOrAParkedRequest) {
   for (const auto reason : {message::Reason::FAILED, message::Reason::PARKED})
-    EXPECT_EQ(effect_of_answer(idempotent_call, {outcome_kind::rejected, reason}, true),
+    EXPECT_EQ(effect_of_answer(idempotent_call, {outcome_kind::rejected, reason}, handler),
               answer_effect::ends_call);
 }
 
 TEST(RetryRules, RepeatOnlyAnIdempotentCallWhoseInstanceIsGone) {
   for (const auto reason : {message::Reason::STOPPING, message::Reason::SESSION_EXPIRED}) {
     const call_outcome gone{outcome_kind::unknown, reason};
-    EXPECT_EQ(effect_of_answer(idempotent_call, gone, true), answer_effect::repeats);
-    EXPECT_EQ(effect_of_answer(ordinary_call, gone, true), answer_effect::ends_call);
+    EXPECT_EQ(effect_of_answer(idempotent_call, gone, handler), answer_effect::repeats);
+    EXPECT_EQ(effect_of_answer(ordinary_call, gone, handler), answer_effect::ends_call);
   }
   const call_outcome thrown{outcome_kind::unknown, message::Reason::INTERNAL_ERROR};
-  EXPECT_EQ(effect_of_answer(idempotent_call, thrown, true), answer_effect::ends_call);
+  EXPECT_EQ(effect_of_answer(idempotent_call, thrown, handler), answer_effect::ends_call);
 }
 
 TEST(RetryRules, CallIsOverdueAfterQuarterOfTimeout) {

@@ -149,7 +149,8 @@ child_spec singleton_child(const node_ptr& node, const plan_ptr& plan,
   const auto settings = singleton_settings(*node, *plan, definition.name);
   return {.name = "singleton " + definition.name,
           .start = start_with(spawn_singleton, node, definition, settings),
-          .drain_timeout = settings.drain_timeout + seconds{4}};
+          .drain_timeout = settings.drain_timeout + seconds{4},
+          .stop_delay_max = node->timing.stop_timeout()};
 }
 
 child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const frontend& definition,
@@ -166,12 +167,6 @@ child_spec frontend_child(const node_ptr& node, const plan_ptr& plan, const fron
           .must_start = true};
 }
 
-/// Returns the time in which an actor on each node, or the listener of a port, must end.
-duration drain_timeout_of(const app_actor& definition, const timing& times) {
-  // A connection first waits for its pending calls, and then runs its stop().
-  return definition.connection ? 2 * times.stop_timeout() : times.stop_timeout();
-}
-
 /// Returns a listener for each port of on_each_connection() for which this node has an address.
 std::vector<child_spec> listener_children(const node_ptr& node, const node_plan& plan) {
   std::vector<child_spec> children;
@@ -184,8 +179,10 @@ std::vector<child_spec> listener_children(const node_ptr& node, const node_plan&
           {.name = each.name,
            .start = start_with(detail::spawn_connection_listener, node, each, addresses[each.name]),
            .restart = restart::isolated,
-           .drain_timeout = drain_timeout_of(each, node->timing),
-           .must_start = true});
+           // A connection first waits for its pending calls, and then runs its stop().
+           .drain_timeout = 2 * node->timing.stop_timeout(),
+           .must_start = true,
+           .stop_delay_max = duration{}});
   return children;
 }
 
@@ -236,13 +233,21 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
       spec.children.push_back({.name = actor.name,
                                .start = start_with(actor.start, node),
                                .restart = restart::isolated,
-                               .drain_timeout = drain_timeout_of(actor, node->timing)});
+                               .drain_timeout = node->timing.stop_timeout(),
+                               .stop_delay_max = node->timing.stop_timeout()});
 
   // The connections stop before the actors that they call.
   for (auto& each : listener_children(node, *plan)) spec.children.push_back(std::move(each));
   spec.children.push_back(
       {.name = "node announcer",
        .start = start_with(metadata::spawn_node_announcer, node, plan->complete_config)});
+  return spec;
+}
+
+/// Returns the supervisor of the actors that answer the probes and the command `status`.
+supervisor_spec status_spec(const node_ptr& node, const plan_ptr& plan) {
+  supervisor_spec spec;
+  spec.name = "status";
   // A simulated node has no HTTP server that could serve the dashboard.
   if (node->ports.loop != nullptr) spec.children.push_back(dashboard_child(node, plan));
   // Starts last, because a registered admin actor signals that the node is up.
@@ -251,14 +256,17 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   return spec;
 }
 
-/// Returns the time that the program's actors may need to stop. They stop one after another, so
-/// that an actor's open requests can still call the actors that are listed before it.
+/// Returns the time that the program's actors may need to stop, however many they are.
+///
+/// They stop one after another, so that an actor's open requests can still call the actors that are
+/// listed before it. After one stop_timeout(), the usual callers of those requests have given up,
+/// so all remaining actors then stop side by side, each with its whole time.
 duration actors_drain_timeout_of(const node_plan& plan, const timing& times) {
-  duration total{};
-  for (const auto& each : plan.complete_config->singletons) total += each.drain_timeout;
-  for (const auto& each : plan.application.actors)
-    if (!each.is_singleton()) total += drain_timeout_of(each, times);
-  return total;
+  if (plan.application.actors.empty()) return {};
+  duration longest = times.stop_timeout();
+  for (const auto& each : plan.complete_config->singletons)
+    longest = std::max<duration>(longest, each.drain_timeout);
+  return times.stop_timeout() + longest;
 }
 
 /// Returns the environment of the replicas of the application's services and of the metadata group.
@@ -337,7 +345,8 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   add({.name = "founder", .start = start_with(metadata::spawn_founder, node, complete->auto_init)});
 
   // Starts after the heartbeat monitor, which it watches, and stops after the actors in "serving".
-  if (const auto actors = proxied_actors(*node, *plan); !actors.empty())
+  const auto actors = proxied_actors(*node, *plan);
+  if (!actors.empty())
     add({.name = "actor proxy",
          .start = start_with(spawn_actor_proxy, node, actors),
          .drain_timeout = node->timing.stop_timeout() + seconds{1}});
@@ -349,6 +358,14 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   add({.name = "serving",
        .start = start_serving,
        .drain_timeout = services_drain_timeout + actors_drain_timeout_of(*plan, node->timing)});
+
+  // The node reports for as long as it drains, or it would look dead to its probes.
+  const auto start_status = [node, plan](caf::actor_system& system) {
+    return spawn_supervisor(system, node, status_spec(node, plan)).root;
+  };
+  add({.name = "status",
+       .start = start_status,
+       .outlives = actors.empty() ? "serving" : "actor proxy"});
   add({.name = "cluster id", .start = start_with(spawn_cluster_id_actor, node)});
   return spec;
 }

@@ -22,6 +22,7 @@
 #include <caf/sec.hpp>
 #include <caf/system_messages.hpp>
 
+#include <algorithm>
 #include <exception>
 #include <utility>
 
@@ -273,6 +274,14 @@ void supervisor::stop_all(caf::error reason) {
   exit_reason_ = std::move(reason);
   ++group_generation_;
   stop_from_ = 0;
+
+  for (std::size_t index = 0; index < children_.size(); ++index) {
+    const auto delay = children_[index].spec.stop_delay_max;
+    if (!delay) continue;
+    after(*delay, [this, index] {
+      if (children_[index].state == phase::running) drain(index);
+    });
+  }
   stop_next();
 }
 
@@ -282,6 +291,7 @@ void supervisor::stop_next() {
   bool awaits_child = false;
   for (auto end = children_.size(); end > stop_from_; --end) {
     const auto index = end - 1;
+    if (must_outlive_other(children_[index])) continue;
     if (children_[index].state == phase::running) drain(index);
     if (children_[index].state == phase::stopping) awaits_child = true;
     if (awaits_child && !stops_together_) break;
@@ -293,6 +303,14 @@ void supervisor::stop_next() {
   if (shutting_down_) return quit(exit_reason_);
   after(restart_delay_, [this, first, generation = group_generation_] {
     if (!shutting_down_ && generation == group_generation_) start_waiting(first);
+  });
+}
+
+/// Returns true if a shutdown must leave `entry` running, because of child_spec::outlives.
+bool supervisor::must_outlive_other(const child& entry) const {
+  if (!shutting_down_ || entry.spec.outlives.empty()) return false;
+  return std::ranges::any_of(children_, [&](const child& other) {
+    return other.spec.name == entry.spec.outlives && other.state != phase::waiting;
   });
 }
 

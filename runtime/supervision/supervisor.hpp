@@ -5,8 +5,8 @@
 /// The supervisor owns the children, which terminate whenever the supervisor terminates. The
 /// supervisor receives down messages, tasks and exit messages:
 /// - An exit with user_shutdown or any other error stops the children one at a time, last child
-///   first, unless they stop together. Each child receives user_shutdown and is killed after the
-///   child's drain timeout. The supervisor then terminates with the received reason.
+///   first, unless their specs say otherwise. Each child receives user_shutdown and is killed after
+///   the child's drain timeout. The supervisor then terminates with the received reason.
 /// - An exit with kill terminates the supervisor and all children immediately.
 /// - A down message restarts the child after a backoff, according to the restart type and the
 ///   strategy. A factory that throws or returns no actor counts as a failed child. If the restarts
@@ -48,6 +48,11 @@ struct child_spec {
   /// If true, a factory that has never succeeded escalates, even if the child is isolated. A node
   /// that cannot open a client port thus exits with the error.
   bool must_start = false;
+  /// For how long a shutdown lets the child wait for the later children to stop. It then stops
+  /// beside them, so that their drain timeouts do not add up. nullopt means no limit.
+  std::optional<duration> stop_delay_max = {};
+  /// The name of an earlier child that a shutdown stops before this one, or an empty string.
+  std::string outlives = {};
 };
 
 struct supervisor_spec {
@@ -128,6 +133,7 @@ class supervisor : public node_actor, public parent_actor {
   // Stopping children.
   void on_exit_request(const caf::exit_msg& exit);
   void stop_next();
+  bool must_outlive_other(const child& entry) const;
   void drain(std::size_t index);
   void escalate(std::size_t index, const caf::error& reason);
 

@@ -179,6 +179,10 @@ std::string describe_silence(const node_context& node) {
   return {};
 }
 
+bool is_stopping(const node_context& node) {
+  return node.departure->stopping_since_ms != 0;
+}
+
 void resume_parked(const routed_request& call) {
   post(call.node->registry->find(crash_reporter_key()), resume_parked_work{});
   call.reply.send(http_status(202, "accepted"));
@@ -432,6 +436,8 @@ void admin_api::send_health(const routed_request& call) const {
   // Otherwise, the fallback is sent.
   if (auto admin = node_->registry->find(admin_key()))
     understudy::post(admin, task{[reply] { reply.send(http_status(200, "ok")); }});
+  else if (is_stopping(*node_))  // The rest of a shutdown has its own time limit.
+    reply.send(http_status(200, "stopping"));
 }
 
 void admin_api::with_node_snapshot(const http_reply& reply,
@@ -445,6 +451,8 @@ void admin_api::with_node_snapshot(const http_reply& reply,
                                 [reply, callback = std::move(callback)](const snapshot_ptr& view) {
                                   reply.run_on_worker([view, callback] { callback(*view); });
                                 }});
+  else if (is_stopping(*node_))
+    reply.send(http_error(503, "the node is stopping"));
 }
 
 const service* admin_api::find_service(std::string_view name) const {

@@ -27,7 +27,9 @@ using std::chrono::milliseconds;
 
 constexpr backoff restart_backoff{milliseconds{200}, milliseconds{5000}};
 constexpr milliseconds backoff_reset_after{10'000};
-constexpr milliseconds kill_timeout{12'000};
+/// Covers the stop of a node with plain actors under any profile, as the shipped systemd unit does.
+/// A node ends itself after its own limit, so this matters only for a frozen process.
+constexpr milliseconds kill_timeout{60'000};
 
 std::vector<std::string> arguments_of(const cluster_config& config, const node_config& node,
                                       const logging_options& log) {

@@ -30,8 +30,8 @@ spec:
       automountServiceAccountToken: false
       {{- end }}
       enableServiceLinks: false
-      # The node waits for the others, and then needs some seconds to stop.
-      terminationGracePeriodSeconds: {{ add .Values.stopWaitSeconds 30 }}
+      # The node waits for the others, and then stops within a minute, with any profile.
+      terminationGracePeriodSeconds: {{ add .Values.stopWaitSeconds 60 }}
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
       {{- range $key := list "serviceAccountName" "priorityClassName" "imagePullSecrets" "nodeSelector" "tolerations" "topologySpreadConstraints" "affinity" }}
       {{- with get $.Values $key }}

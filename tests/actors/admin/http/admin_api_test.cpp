@@ -73,6 +73,11 @@ TEST_F(AdminApi, IsHealthyWhileTheAdminActorResponds) {
   while (node->registry->find(understudy::admin_key())) std::this_thread::yield();
   EXPECT_EQ(get("/healthz").status, 503);
   EXPECT_EQ(get("/api/v1/status").status, 503);
+
+  // A shutdown ends the admin actor before the replicas.
+  node->departure->stopping_since_ms = 1;
+  EXPECT_EQ(get("/healthz").status, 200);
+  EXPECT_EQ(get("/readyz").body, R"({"error":"the node is stopping"})");
 }
 
 TEST_F(AdminApi, ServesMetricsAndTheStatusPage) {

@@ -136,5 +136,27 @@ TEST_F(PoolUnderLoad, LosesNoCallInARollingRestart) {
   for (const auto& each : calls) ASSERT_TRUE(each.wait().done()) << each.error_message();
 }
 
+/// Needs nearly all of its time to stop.
+template <int Number>
+struct dawdler : us::actor {
+  us::coroutine<> stop() {
+    co_await after(4900ms);
+    log("has saved its state");
+  }
+};
+
+TEST(StoppingNode, GivesEachActorItsWholeTimeButDoesNotAddTheTimesUp) {
+  us::simulated_cluster cluster{{.seed = us::test_seed()}, us::app_factory{[] {
+                                  return us::app{.name = "slow",
+                                                 .actors = {us::on_each_node<dawdler<1>>("one"),
+                                                            us::on_each_node<dawdler<2>>("two"),
+                                                            us::on_each_node<dawdler<3>>("three"),
+                                                            us::on_each_node<dawdler<4>>("four")}};
+                                }}};
+  cluster.advance(3s);
+  EXPECT_TRUE(cluster.node("b").stop(11s));
+  EXPECT_EQ(cluster.world().timeline().count("has saved its state"), 4u);
+}
+
 }  // namespace
 }  // namespace plain::load

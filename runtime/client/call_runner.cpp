@@ -59,7 +59,7 @@ call_outcome call_runner::abandon(message::Reason reason, const std::string& tex
   if (!is_in_doubt_ && !is_write_in_flight()) return {outcome_kind::rejected, reason, text};
   // The outcome is unknown. A handler's rejection of the last attempt must not remain as the
   // reason, because call_result::reason() would then tell the caller that nothing was executed.
-  return {outcome_kind::unknown, is_handler_rejection(reason) ? message::Reason::TIMED_OUT : reason,
+  return {outcome_kind::unknown, is_handler_rejection(reason) ? message::Reason::NONE : reason,
           "the request may or may not have been executed: " + text};
 }
 

@@ -52,11 +52,8 @@ http_response rejected_response(message::Reason reason, std::string_view text,
 }
 
 http_response unknown_response(std::string_view text, message::Reason reason) {
-  // A retry cannot resolve these reasons, so the client is told them. All others read as a timeout,
-  // after which the client may retry.
-  const bool is_final = is_handler_bug(reason) || reason == message::Reason::FORGOTTEN;
-  return http_failure(http_status_of(outcome_kind::unknown, reason), "unknown",
-                      is_final ? name_of(reason) : "timedOut", text);
+  return http_failure(http_status_of(outcome_kind::unknown, reason), "unknown", name_of(reason),
+                      text);
 }
 
 }  // namespace understudy

@@ -57,7 +57,8 @@ http_headers headers_of(const call_outcome& outcome) {
 http_response unconverted_response(bool is_read_only, const std::string& cause) {
   const auto text = cause + ": ask for less data at a time";
   return is_read_only ? rejected_response(message::Reason::OVERLOADED, text)
-                      : unknown_response("the request was executed, but " + text);
+                      : unknown_response("the request was executed, but " + text,
+                                         message::Reason::OVERLOADED);
 }
 
 /// Returns the size of the largest encoded reply. It is at most half of the memory that is left for

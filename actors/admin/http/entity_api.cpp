@@ -296,7 +296,7 @@ void write_node_addresses(message::ServiceList::Builder out, const node_context&
 std::optional<http_response> failure_of(const call_outcome& result) {
   if (result.kind == outcome_kind::done) return std::nullopt;
   return result.kind == outcome_kind::rejected ? rejected_response(result.reason, result.text)
-                                               : unknown_response(result.text);
+                                               : unknown_response(result.text, result.reason);
 }
 
 /// Returns the part of a dead letter's id after the partition. All partitions list their dead

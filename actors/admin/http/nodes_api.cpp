@@ -121,7 +121,12 @@ void respond_with_command(const routed_request& call,
       [reply, on_committed](const result<message::ClusterCommandReply::Reader>& answer) {
         if (!answer && is_command_rejection(answer.error()))
           return reply.send(conflict_response(answer.error()));
-        if (!answer) return reply.send(unknown_response(answer.error().text));
+        if (!answer) {
+          const bool is_timeout = answer.error().code == errc::timed_out;
+          return reply.send(unknown_response(answer.error().text, is_timeout
+                                                                      ? message::Reason::TIMED_OUT
+                                                                      : message::Reason::NONE));
+        }
 
         // Decoding a large view is too slow for the event loop.
         reply.run_on_worker([on_committed, view = std::string{text_of((*answer).getView())}] {

@@ -15,6 +15,7 @@
 
 #include <fstream>
 #include <regex>
+#include <thread>
 
 #include "tests/actors/application/plain/plain.capnp.h"
 
@@ -182,7 +183,16 @@ class ender : public us::actor {
   std::vector<client> waiting_;
 };
 
-struct pool : ender {};
+/// While this is set, the stop() of `pool` does not end.
+std::atomic<bool> holds_stop{false};
+std::atomic<bool> is_in_stop{false};
+
+struct pool : ender {
+  us::coroutine<> stop() {
+    is_in_stop = true;
+    while (holds_stop) co_await after(10ms);
+  }
+};
 struct idempotent_pool : ender {
   using idempotent = us::list<End, EndInCallback, Locate>;
 };
@@ -408,7 +418,26 @@ TEST_F(EndingsOnARealNode, ReachHttp) {
       if (each.how == Ending::REPLY) return;
       EXPECT_THAT(response->body, HasSubstr('"' + row_of(each).outcome + '"'));
       EXPECT_THAT(response->body, testing::AllOf(HasSubstr(each.text), HasSubstr(each.code)));
+      EXPECT_THAT(response->body, testing::Not(HasSubstr("timedOut")));
     });
+}
+
+TEST_F(EndingsOnARealNode, IsAliveAndUnreadyAndReportsWhileItDrains) {
+  holds_stop = true;
+  is_in_stop = false;
+  const std::jthread stopping{[this] { node.stop(); }};
+  const auto release = kj::defer([] { holds_stop = false; });
+  while (!is_in_stop) std::this_thread::yield();
+
+  const auto get = [this](const char* path) {
+    auto response = us::http_call({"127.0.0.1", ports[1]}, {"GET", path, ""}, 60s);
+    return response ? fmt::format("{} {}", response->status, response->body) : "no response";
+  };
+  EXPECT_THAT(get("/healthz"), testing::StartsWith("200 "));
+  EXPECT_THAT(get("/readyz"), testing::ContainsRegex("^503 .*about to stop"));
+  EXPECT_THAT(get("/api/v1/status"),
+              testing::ContainsRegex(R"(^200 .*"stopping_since_ms":"?[1-9])"));
+  EXPECT_THAT(get("/api/v1/cluster"), testing::ContainsRegex(R"(^200 .*"reachable":true)"));
 }
 
 TEST_F(EndingsOnARealNode, ReachTheClient) {

@@ -19,6 +19,8 @@
 
 #include <caf/send.hpp>
 
+#include <atomic>
+
 namespace understudy::detail {
 
 namespace {
@@ -28,15 +30,38 @@ bool is_failure_response(const caf::message& response) {
   return response.match_elements<caf::error>() && response.get_as<caf::error>(0);
 }
 
+/// Passes exactly one response to a callback. If none has come, the destructor passes the error
+/// with which CAF rejects a request to an actor that has ended.
+class awaited_response {
+ public:
+  explicit awaited_response(caf_host::on_response callback) : callback_(std::move(callback)) {}
+  awaited_response(const awaited_response&) = delete;
+  ~awaited_response() { deliver(caf::make_message(make_error(caf::sec::request_receiver_down))); }
+
+  void deliver(const caf::message& response) {
+    if (!is_delivered_.exchange(true)) callback_(response);
+  }
+
+ private:
+  const caf_host::on_response callback_;
+  std::atomic<bool> is_delivered_{false};
+};
+
+/// Returns true if the `response` to a ping shows that the child has ended.
+bool has_ended(const caf::message& response) {
+  return response.match_elements<caf::error>();
+}
+
 /// Sends `request` to `child`, and calls `callback` with the response, on the thread that responds.
 ///
-/// Each request has a temporary sender of its own, which owns `callback`. If the child drops the
-/// request without responding, the sender is destroyed, and with it all that `callback` holds.
+/// Each request has a temporary sender of its own. If the child drops the request without
+/// responding, the sender is destroyed, and `callback` gets an error. See awaited_response.
 void ask_caf_actor(caf::actor_system& system, const caf::actor_addr& child, caf::message request,
                    caf_host::on_response callback) {
   // The child may also send ordinary messages to the sender of a request. These are ignored.
-  const auto sender = make_callback_actor(system, [callback](caf_mail mail) {
-    if (mail.id.is_response()) callback(mail.content);
+  const auto awaited = std::make_shared<awaited_response>(std::move(callback));
+  const auto sender = make_callback_actor(system, [awaited](caf_mail mail) {
+    if (mail.id.is_response()) awaited->deliver(mail.content);
   });
 
   // Any id other than 0 marks the message as a request. The sender makes only this one.
@@ -45,6 +70,35 @@ void ask_caf_actor(caf::actor_system& system, const caf::actor_addr& child, caf:
             {.sender = caf::actor_cast<caf::strong_actor_ptr>(sender),
              .id = caf::make_message_id(request_number),
              .content = request});
+}
+
+/// Ends `request` with the outcome that the child's `error` stands for.
+void end_by_error(actor_request& request, caf::actor_system& system, const caf::error& error) {
+  auto ended = outcome_of_error(system, error);
+  ended.text = error == caf::sec::request_receiver_down
+                   ? "the actor has dropped the request without replying"
+                   : cut_rejection_text(ended.text);
+  ended.code = checked_error_code(std::move(ended.code));
+  // Only a handle makes a temporary rejection, which the child has thus passed on.
+  if (error == call_error::unknown || ended.reason == message::Reason::OVERLOADED)
+    request.pass_on(ended);
+  else
+    request.finish(std::move(ended));
+}
+
+/// Returns true if `error` is one of CAF's own, such as a broken promise, and may only be a
+/// consequence of the child's end.
+bool may_follow_from_end(caf::actor_system& system, const caf::error& error) {
+  const auto ended = outcome_of_error(system, error);
+  return error != call_error::unknown && ended.reason == message::Reason::NONE;
+}
+
+/// Ends a request whose CAF actor has ended. If that has happened outside the request's handler,
+/// the request ends as if the instance had stopped, so that an idempotent one is repeated.
+void end_with_child(actor_request& request, bool is_in_handler) {
+  request.finish(call_outcome{outcome_kind::unknown,
+                              is_in_handler ? message::Reason::NONE : message::Reason::STOPPING,
+                              "the CAF actor has ended before replying"});
 }
 
 }  // namespace
@@ -132,20 +186,30 @@ void caf_host::forward(caf::message request, on_response on_reply) {
   // 3. on_result and on_idle: the child responds to both. If it replies to the request by a
   //    promise, the ping's response may come long before the reply.
 
+  const auto open_request = actor_request::current();
+  const auto is_in_handler = std::make_shared<std::atomic<bool>>(false);
+  const auto on_child_ended = in_host([open_request, is_in_handler](const caf::message&) {
+    end_with_child(*open_request, *is_in_handler);
+  });
+
   // Step 3, on the event loop: the response ends the request, with a reply or with the outcome that
   // its error stands for.
-  const auto finish = [this, on_reply,
-                       open_request = actor_request::current()](const caf::message& response) {
+  const auto finish = [this, on_reply, open_request, on_child_ended](const caf::message& response) {
     if (!is_failure_response(response)) return on_reply(response);
-    const auto& error = response.get_as<caf::error>(0);
-    auto ended = outcome_of_error(*link_.system, error);
-    ended.text = cut_rejection_text(ended.text);
-    ended.code = checked_error_code(std::move(ended.code));
-    // Only a handle makes a temporary rejection, which the child has thus passed on.
-    if (error == call_error::unknown || ended.reason == message::Reason::OVERLOADED)
-      open_request->pass_on(ended);
-    else
-      open_request->finish(std::move(ended));
+    const auto on_error = [system = link_.system, open_request, response](const caf::message&) {
+      end_by_error(*open_request, *system, response.get_as<caf::error>(0));
+    };
+    if (!may_follow_from_end(*link_.system, response.get_as<caf::error>(0)))
+      return on_error(response);
+
+    // An actor that ends drops all its promises. A further ping tells that from a single drop.
+    ask_caf_actor(*link_.system, child_, make_ping(),
+                  [on_child_ended, on_alive = in_host(on_error)](const caf::message& pong) {
+                    if (has_ended(pong))
+                      on_child_ended(pong);
+                    else
+                      on_alive(pong);
+                  });
   };
   const auto on_result =
       in_host([finish, link = request_link::current()](const caf::message& response) {
@@ -153,20 +217,25 @@ void caf_host::forward(caf::message request, on_response on_reply) {
       });
 
   // Step 3, on the child's thread: the request's handler has returned. A crash of the thread no
-  // longer counts against the request, and the gate admits the next one.
+  // longer counts against the request, and the gate admits the next one. If the handler has ended
+  // the child instead, this response comes before the host learns of that, and ends all requests.
   const auto blamed_work =
       std::make_shared<unscoped_work>(context_of(node()).ports.crash_recorder, current_work());
-  const auto on_idle = [blamed_work, open_gate = hold_requests()](const caf::message& response) {
+  const auto on_idle = [blamed_work, is_in_handler, on_child_ended,
+                        open_gate = hold_requests()](const caf::message& response) {
     blamed_work->end();
+    if (has_ended(response)) return on_child_ended(response);
+    *is_in_handler = false;
     open_gate(response);
   };
 
   // Step 2, on the child's thread: the child is running while it responds, so it takes the request
-  // next, on this thread. From now on, a crash of the thread counts against the request. An error
-  // means that the child has ended, and will run nothing.
-  const auto on_running = [blamed_work, request, on_result, on_idle, system = link_.system,
-                           child = child_](const caf::message& response) {
-    if (!response.match_elements<caf::error>()) blamed_work->begin();
+  // next, on this thread. From now on, a crash of the thread counts against the request.
+  const auto on_running = [blamed_work, is_in_handler, request, on_result, on_idle, on_child_ended,
+                           system = link_.system, child = child_](const caf::message& response) {
+    if (has_ended(response)) return on_child_ended(response);
+    blamed_work->begin();
+    *is_in_handler = true;
     ask_caf_actor(*system, child, request, on_result);
     ask_caf_actor(*system, child, make_ping(), on_idle);
   };
@@ -178,9 +247,9 @@ void caf_host::forward(caf::message request, on_response on_reply) {
 caf_host::on_response caf_host::hold_requests() {
   return in_host([release = gate_->hold(message::Reason::OVERLOADED, "its CAF actor")](
                      const caf::message& response) {
-    // An error means that the child has ended. The gate then stays closed, so that the waiting
-    // requests go to the next instance.
-    if (!response.match_elements<caf::error>()) release();
+    // Without the child, the gate stays closed, so that the waiting requests go to the next
+    // instance.
+    if (!has_ended(response)) release();
   });
 }
 

@@ -3,6 +3,7 @@
 
 #include "actors/application/singleton/lease.hpp"
 #include "runtime/caf/post.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "tests/actors/application/plain/puppet.hpp"
 #include "tests/support/outside_call.hpp"
@@ -63,6 +64,35 @@ TEST(CafActors, PassOnThatARejectionIsTemporary) {
       cluster.client_at("a").call<Add>(us::ref<adder>{"a"}, amount_of(1), {.timeout = 1min});
   EXPECT_TRUE(call.wait().rejected());
   EXPECT_EQ(us::http_status_of(*call.outcome(), call.reason()), 503);
+}
+
+us::sender_id latest_sender = {};
+
+struct sender_recorder : us::actor {
+  using requests = us::list<Add>;
+  void on(Add::Reader, Add::Builder) { latest_sender = us::current_work().subject.sender; }
+};
+
+TEST(CafActors, KeepTheCallerOfTheirRequestInTheCallsOfAHandle) {
+  const auto spawn = [](caf::actor_system& system, caf::actor next) {
+    return system.spawn<relay>(next);
+  };
+  us::simulated_cluster cluster{
+      {.seed = us::test_seed()}, us::app_factory{[&] {
+        return us::app{
+            .name = "relays",
+            .actors = {us::on_each_node<sender_recorder>("recorder"),
+                       us::on_each_node<adder>("relay", spawn, us::ref<sender_recorder>{"b"})}};
+      }}};
+  cluster.advance(3s);
+  for (const auto* user : {"ann", "bob"}) {
+    const auto call =
+        us::test::outside_call{cluster.node("a"), "relay", "a", user, 1}.send<Add, Add>(
+            amount_of(1));
+    cluster.advance(1s);
+    ASSERT_TRUE(call.done()) << call.error_message();
+    EXPECT_EQ(latest_sender, us::sender_id_of(user, {}));
+  }
 }
 
 TEST(CafActors, KeepTheOrderOfTheirCallsAcrossHandles) {
@@ -141,6 +171,58 @@ TEST(CafActors, AreReplacedAfterAFailureWhoseCallerGetsUnknown) {
       EXPECT_TRUE(act == 3 || behind.outcome() != us::outcome_kind::unknown) << act;
       EXPECT_TRUE(client.call<Add>(to, amount_of(0)).wait().done()) << act;
     }
+}
+
+struct repeatable_adder : adder {
+  using adder::adder;
+  using idempotent = us::list<Add>;
+};
+
+/// Replies to 0 after a second. Throws at 1, and at 2 after making its promise. Quits at 3, and
+/// drops its promise at 4.
+caf::behavior reply_later(caf::event_based_actor* self, std::vector<int>* handled) {
+  const auto promises = std::make_shared<std::vector<caf::response_promise>>();
+  return {[self, handled, promises](number add) {
+            handled->push_back(add->getAmount());
+            if (add->getAmount() == 1) throw std::runtime_error{"broken"};
+            const auto promise = self->make_response_promise();
+            if (add->getAmount() == 2) throw std::runtime_error{"broken"};
+            if (add->getAmount() == 3) return self->quit();
+            if (add->getAmount() == 4) return;
+            promises->push_back(promise);
+            self->delayed_send(self, 1s, true);
+          },
+          [promises](bool) {
+            for (auto& each : std::exchange(*promises, {})) each.deliver(number{});
+          }};
+}
+
+TEST(CafActors, LoseOnlyTheRequestThatHasEndedThem) {
+  for (const int act : {1, 2, 3, 4}) {
+    SCOPED_TRACE(act);
+    std::vector<int> handled;
+    us::simulated_cluster cluster{{.seed = us::test_seed()}, us::app_factory{[&] {
+                                    return us::app{.name = "adders",
+                                                   .actors = {us::on_each_node<repeatable_adder>(
+                                                       "adder", reply_later, &handled)}};
+                                  }}};
+    if (act < 4) cluster.allow_failure(act < 3 ? "broken" : "the CAF actor has");
+    cluster.advance(3s);
+    const auto call = [&](int amount) {
+      return cluster.client_at("a").call<Add>(us::ref<repeatable_adder>{}, amount_of(amount));
+    };
+
+    // Each instance gets some of these.
+    std::vector<us::call_result<Add>> bystanders;
+    for (int i = 0; i < 12; ++i) bystanders.push_back(call(0));
+    cluster.advance(100ms);
+    const auto culprit = call(act);
+    cluster.advance(3s);
+    EXPECT_TRUE(culprit.unknown());
+    EXPECT_EQ(std::ranges::count(handled, act), 1);
+    EXPECT_EQ(std::ranges::count(handled, 0) > 12, act < 4);
+    for (const auto& each : bystanders) EXPECT_TRUE(each.done()) << each.error_message();
+  }
 }
 
 TEST(CafActors, MayReportSuccessAsAnEmptyError) {

@@ -25,11 +25,19 @@ crash_record* find_same(std::vector<crash_record>& all, const crash_record& cras
   return found != all.end() ? &*found : nullptr;
 }
 
-/// Adds the handlers that have crashed after `limit` to `handlers`.
+/// Returns true if nodes of an earlier version count `crash` against a periodic task. They park the
+/// task until an operator resumes its crashes, which a node can do only for those that it knows.
+bool awaits_resume(const crash_record& crash) {
+  const bool is_of_earlier_version = crash.release == release_id::unknown;
+  const bool is_of_task = crash.subject.item != 0 && crash.handler.starts_with("periodic task");
+  return is_of_earlier_version && is_of_task && !crash.is_resumed;
+}
+
+/// Adds the handlers that have crashed after `limit`, or that await a resume, to `handlers`.
 void add_recent_handlers(std::span<const crash_record> crashes, time_point limit,
                          std::set<std::string>& handlers) {
   for (const auto& each : crashes)
-    if (each.at > limit) handlers.insert(each.handler);
+    if (each.at > limit || awaits_resume(each)) handlers.insert(each.handler);
 }
 
 /// Merges another report of the same crash into `known`. Returns true if that has changed.

@@ -76,6 +76,7 @@ enum class finding_code : unsigned char {
   certificate,
   restart_needed,
   messages_blocked,
+  task_parked,
   metadata_unavailable,
   services_not_added,
   no_room,

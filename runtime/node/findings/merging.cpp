@@ -133,6 +133,7 @@ std::optional<finding> rebuild_finding(finding_code code, const std::vector<std:
       return findings::restart_needed(nodes, value.text(0), value.number<std::size_t>(1));
     case finding_code::messages_blocked:
       return findings::messages_blocked(nodes, value.text(0), value.text(1));
+    case finding_code::task_parked: return findings::task_parked(nodes, value.text(0));
     case finding_code::services_not_added:
       return findings::services_not_added(nodes, value.text(1), value.text(0), value.text(2));
     case finding_code::no_room: return findings::no_room(value.text(0), value.text(1));

@@ -236,6 +236,8 @@ rejection rejection_from_exception() {
     return {message::Reason::UNKNOWN_FIELD, e.what()};
   } catch (const limit_error& e) {
     return {message::Reason::UNPROCESSABLE, cut_rejection_text(e.what())};
+  } catch (const inner_rejection& e) {
+    return {e.reason, cut_rejection_text(e.what()), e.code()};
   } catch (const unavailable& e) {
     return {message::Reason::UNAVAILABLE, cut_rejection_text(e.what())};
   } catch (const forbidden& e) {

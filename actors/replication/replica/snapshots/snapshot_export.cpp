@@ -1,5 +1,6 @@
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
 
+#include "runtime/core/calls/outcome.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "runtime/storage/state/keyed_hash.hpp"
@@ -13,6 +14,17 @@ namespace {
 
 /// The memory for remembering one key in a std::set.
 constexpr std::size_t changed_key_bytes = 48;
+
+/// Returns the failure of an export whose read of a record has thrown, because that may run the
+/// service's merge function. Rethrows a failure of the storage engine. Call from a catch block.
+failure failure_of_merge() {
+  const auto cause = rejection_from_exception();
+  // A merge function that is parked, or that is suspected of a hang, will run again.
+  const bool is_temporary =
+      cause.reason == message::Reason::PARKED || is_admission_refusal(cause.reason);
+  return {is_temporary ? errc::overloaded : errc::invalid_input,
+          "a record with conflicting versions cannot be read: " + cause.text};
+}
 
 }  // namespace
 
@@ -39,9 +51,7 @@ void snapshot_export::before_change(const committed_records& records, std::strin
   }
   charge(added_bytes);
 } catch (...) {
-  // Reading a record may run the service's merge function, whose failure ends only the export. A
-  // failure of the storage engine propagates, because rejection_from_exception() rethrows it.
-  fail({errc::invalid_input, rejection_from_exception().text});
+  fail(failure_of_merge());
 }
 
 result<std::string> snapshot_export::read_chunk(const committed_records& records) try {
@@ -58,8 +68,8 @@ result<std::string> snapshot_export::read_chunk(const committed_records& records
   // A steady trickle of saved values must not stop the scan.
   if (saved_.empty() && is_scanning()) chunk += scan_chunk(records);
   return chunk;
-} catch (...) {  // The service's merge function has failed.
-  fail({errc::invalid_input, rejection_from_exception().text});
+} catch (...) {
+  fail(failure_of_merge());
   return *failure_;
 }
 

@@ -1,6 +1,7 @@
 // Tests backup and restore in the simulated cluster, with every replication pattern.
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/node/crashes/parking.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "runtime/storage/state/memory_state.hpp"
 #include "runtime/storage/state/state.hpp"
@@ -529,7 +530,7 @@ TEST(BackupSweep, EachBackupThatSucceedsUnderFaultsIsAConsistentCut) {
 
 // -- The copy-on-write snapshot
 
-class model_records final : public us::committed_records {
+class model_records : public us::committed_records {
  public:
   us::record_bytes get(std::string_view key) const override {
     const auto found = values.find(std::string{key});
@@ -616,6 +617,19 @@ TEST(SnapshotExport, FailsAndFreesItsMemoryIfWritesOutpaceTheReader) {
   for (const auto& [key, value] : records.values) snapshot.before_change(records, key);
   EXPECT_EQ(budget->bytes, 0u);
   EXPECT_THAT(error_text(snapshot.read_chunk(records)), HasSubstr("overwritten faster"));
+}
+
+TEST(SnapshotExport, FailsForNowIfAMergeFunctionIsParked) {
+  struct unmergeable_records : model_records {
+    std::uint32_t scan(std::uint32_t, us::scan_budget&, const us::record_callback&) const override {
+      throw us::parked_error{{us::message::Reason::PARKED, "merge of Cart is parked", 60s}, {}};
+    }
+  };
+  us::snapshot_export snapshot{std::make_shared<us::export_budget>(), 0};
+  const auto chunk = snapshot.read_chunk(unmergeable_records{});
+  ASSERT_FALSE(chunk);
+  EXPECT_EQ(chunk.error().code, us::errc::overloaded);
+  EXPECT_THAT(chunk.error().text, HasSubstr("merge of Cart is parked; retry in 60 s"));
 }
 
 }  // namespace

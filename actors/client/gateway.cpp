@@ -12,6 +12,7 @@
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "messages/text.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/entity/partition_by_scope.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
@@ -189,8 +190,7 @@ class gateway final : public node_actor {
       if (owner->partition_by_label != nullptr &&
           request.type == capnp::typeId<message::Invoke>()) {
         const auto key = text_of(body.getAs<message::Invoke>().getKey());
-        const unparked_scope running{
-            node(), running_work::of_request(owner->partition_by_label, key, sender)};
+        const entities::partition_by_scope running{node(), *owner, key, sender};
         return partitions_.route(request.type, body);
       }
     }

@@ -18,6 +18,7 @@
 #include "runtime/caf/post.hpp"
 #include "runtime/core/backoff.hpp"
 #include "runtime/core/json/json.hpp"
+#include "runtime/entity/partition_by_scope.hpp"
 #include "runtime/entity/work/outbox.hpp"
 #include "runtime/node/crashes/parking.hpp"
 
@@ -188,12 +189,14 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
     // fault.
     if (replies_.empty() && !refusal_.empty()) return reply_.send(http_error(400, refusal_));
     if (tolerates_failures_)
-      return reply_.send(unknown_response("no partition has replied (" + failure_ + ')'));
+      return reply_.send(
+          unknown_response("no partition has replied (" + failure_ + ')', message::Reason::NONE));
 
     // Some partitions may have applied the change, so the outcome is unknown.
     reply_.send(unknown_response(
         fmt::format("{} of {} partitions have confirmed the request; repeat it to complete it ({})",
-                    replies_.size(), places_.size(), failure_)));
+                    replies_.size(), places_.size(), failure_),
+        message::Reason::NONE));
   }
 
   /// Asks the partition at `place` for up to `room` results after `cursor`, and goes on from there.
@@ -514,7 +517,8 @@ class operator_call {
       if (mentions_receiver(replies, call.names[0], call.names[1]))
         run(call, then);
       else if (!failure.empty())
-        call.reply.send(unknown_response("a partition has not replied: " + failure));
+        call.reply.send(
+            unknown_response("a partition has not replied: " + failure, message::Reason::NONE));
       else
         call.reply.send(http_error(
             404, "service " + call.names[0] + " has no entity type or effect " + call.names[1]));
@@ -638,10 +642,8 @@ class operator_call {
   /// Throws parked_error if the service's function partition_by() is parked.
   std::uint32_t find_partition(const hosted_service& owner, std::string_view entity,
                                std::string_view key) const {
-    if (owner.partition_by_label == nullptr) return owner.partition_of_entity(entity, key);
-    const auto work = running_work::of_request(owner.partition_by_label, key, sender_id::program);
-    if (const auto parked = check_parked(*call_.node, work)) throw parked_error{*parked, work};
-    const work_scope running{*call_.node->ports.crash_recorder, work};
+    const entities::partition_by_scope<work_scope> running{*call_.node, owner, key,
+                                                           sender_id::program};
     return owner.partition_of_entity(entity, key);
   }
 

@@ -25,6 +25,7 @@
 #include "actors/client/subscription.hpp"
 #include "runtime/core/token_bucket.hpp"
 #include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/partition_by_scope.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/hidden_keys.hpp"
@@ -260,7 +261,9 @@ class watch_hub final : public node_actor {
 
     std::uint32_t partition = 0;
     try {
-      partition = find_partition(*owner, asked, msg.watcher->sender);
+      const auto key = text_of(asked.getKey());
+      const partition_by_scope running{node(), *owner, key, msg.watcher->sender};
+      partition = owner->partition_of_entity(asked.getEntity().cStr(), key);
     } catch (const parked_error& parked) {
       msg.watcher->end({outcome_kind::rejected, parked.reason, parked.what()});
       return;
@@ -278,16 +281,6 @@ class watch_hub final : public node_actor {
     read.watchers.push_back({.target = msg.watcher, .first_read = read.reads_started + 1});
     watchers_gauge_.add(1);
     mark_dirty(read);
-  }
-
-  /// Throws parked_error if the service's function partition_by() is parked.
-  std::uint32_t find_partition(const entities::hosted_service& owner, message::Invoke::Reader asked,
-                               sender_id sender) const {
-    const auto key = text_of(asked.getKey());
-    std::optional<unparked_scope> running;
-    if (owner.partition_by_label != nullptr)
-      running.emplace(node(), running_work::of_request(owner.partition_by_label, key, sender));
-    return owner.partition_of_entity(asked.getEntity().cStr(), key);
   }
 
   static repeated_read& find_or_add(watched_record& record, message::Invoke::Reader invoke,

@@ -10,6 +10,7 @@
 
 #include <understudy/service.hpp>
 
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/service/crdt/merge_plan.hpp"
 #include "runtime/service/hidden_keys.hpp"
 
@@ -33,6 +34,12 @@ using name_part = catalog_name::kind;
 /// be compared between versions, but its results can. The first key has all usual separators.
 std::vector<std::string> sample_partition_keys(const service& from) {
   const auto function = detail::service_access::partition_key(from);
+
+  // No node runs yet that could record a crash, so the name serves only the log.
+  crash_recorder no_recorder;
+  const running_work work{intern_handler_label("partition_by of " + from.name())};
+  const work_scope running{no_recorder, work};
+
   std::vector<std::string> results;
   for (const std::string_view key :
        {"a1/b2:c3.d4-e5_f6|g7#h8@{i9}/j:k.l-m_n", "0123456789abcdef"}) {

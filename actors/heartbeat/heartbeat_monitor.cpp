@@ -20,6 +20,7 @@
 #include "actors/heartbeat/speed_monitor.hpp"
 #include "runtime/node/cluster/node_discovered.hpp"
 #include "runtime/node/controller_client.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/node_actor.hpp"
@@ -208,11 +209,18 @@ void heartbeat_monitor::handle_leave(message::Leave::Reader leave, const underst
   if (target == nullptr) return;
   if (incarnation == no_incarnation || target->incarnation != incarnation) return;
 
+  // A crashing process sends Leave too, which anticipates the refusal of its port.
+  const bool has_crashed = std::ranges::any_of(node().crashes->crashes(), [&](const auto& each) {
+    return each.node == from.node && each.incarnation == incarnation;
+  });
+  const auto cause = has_crashed ? status_cause::connection : status_cause::shutdown;
+  const auto* reason = has_crashed ? "is gone (it has announced its crash)" : "has shut down";
+
   end_incarnation(*target, now());
   if (target->state == node_state::alive)
-    set_state(*target, node_state::suspected, status_cause::shutdown, "has shut down");
+    set_state(*target, node_state::suspected, cause, reason);
   else
-    confirm_exit(*target, status_cause::shutdown, "has shut down");
+    confirm_exit(*target, cause, reason);
 }
 
 /// Handles a closed or refused connection.

@@ -4,6 +4,7 @@
 #include "actors/node/program.hpp"
 #include "apps/cli/command_table.hpp"
 #include "runtime/core/config/toml_reader.hpp"
+#include "runtime/live/posix/live_crash_recorder.hpp"
 
 #include <utility>
 #include <vector>
@@ -40,6 +41,8 @@ int run_checked(cli_command& command, const app& application) {
 int main(int argc, char** argv, const app_factory& make_app) {
   reserve_standard_descriptors();
   const auto application = make_app();
+  // The commands run code of the application too, as when they sample its partition_by().
+  live_crash_recorder::log_crashes();
   command_parser parser{application.name, application.description, help_examples(application.name)};
   const cli_context context{application, make_app, parser, {argv, argv + argc}};
   std::vector<std::unique_ptr<cli_command>> commands;

@@ -4,7 +4,7 @@
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::fragile");
 
-enum Bug { none @0; division @1; overflow @2; abort @3; exit @4; loop @5; nullWrite @6; leak @7; nullCall @8; }
+enum Bug { none @0; division @1; overflow @2; abort @3; exit @4; loop @5; nullWrite @6; leak @7; nullCall @8; trap @9; }
 
 # Where the bug strikes.
 enum Place { handler @0; job @1; jobCallback @2; timer @3; callCallback @4; keyFunction @5; }

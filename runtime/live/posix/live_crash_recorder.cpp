@@ -1,7 +1,6 @@
 #include "runtime/live/posix/live_crash_recorder.hpp"
 
 #include "runtime/live/posix/stack_trace.hpp"
-#include "runtime/live/posix/stall_detector.hpp"
 #include "runtime/node/crashes/work_scope.hpp"
 
 #include <csignal>
@@ -15,10 +14,6 @@ namespace understudy {
 
 namespace {
 
-/// Leaves time for several announcements. Only the confirmations need a round trip, so a distant
-/// peer learns of the crash all the same.
-constexpr auto announcement_time_max = 5 * stall_detector::check_interval;
-
 /// The time for the log of a crash, both without progress and in CPU time. The standard error
 /// stream may be blocked, and the printer of the stack may wait for a lock that the crashed code
 /// holds.
@@ -29,11 +24,13 @@ struct fatal_signal {
   crash_cause cause;
   struct sigaction previous = {};  ///< The handler to which the signal is passed on.
 };
-std::array<struct fatal_signal, 5> fatal_signals{{{SIGABRT, crash_cause::ABORT},
+std::array<struct fatal_signal, 6> fatal_signals{{{SIGABRT, crash_cause::ABORT},
                                                   {SIGSEGV, crash_cause::SEGMENTATION_FAULT},
                                                   {SIGBUS, crash_cause::BUS_ERROR},
                                                   {SIGFPE, crash_cause::ARITHMETIC_ERROR},
-                                                  {SIGILL, crash_cause::ILLEGAL_INSTRUCTION}}};
+                                                  {SIGILL, crash_cause::ILLEGAL_INSTRUCTION},
+                                                  // On ARM, __builtin_trap() raises this one.
+                                                  {SIGTRAP, crash_cause::ILLEGAL_INSTRUCTION}}};
 
 /// The process whose crashes count. A child that a job has forked inherits the signal handlers.
 /// Is 0 during the exit, when the threads of effects may fault on destroyed objects.
@@ -131,7 +128,8 @@ void on_fatal_signal(int number, siginfo_t* info, void* context) {
   // Pass the signal on, so that core dumps and sanitizers still work.
   ::sigaction(number, &received.previous, nullptr);
   // A hardware fault repeats when this handler returns, and then reaches the previous handler.
-  if (!is_hardware_fault) ::raise(number);
+  // A breakpoint is the exception, because x86 continues behind it.
+  if (!is_hardware_fault || number == SIGTRAP) ::raise(number);
 }
 
 /// Makes the thread's exit() a crash before it runs the destructors of static objects, which may
@@ -199,13 +197,17 @@ live_crash_recorder::live_crash_recorder(node_id node, std::uint64_t incarnation
       path_(std::move(path)),
       handles_signals_(handles_signals) {
   if (!handles_signals_) return;
-  [[maybe_unused]] static const bool is_installed = install_crash_handlers();
+  log_crashes();
   recorder_of_caf_workers = this;
 }
 
 live_crash_recorder::~live_crash_recorder() {
   crash_recorder* expected = this;
   recorder_of_caf_workers.compare_exchange_strong(expected, nullptr);
+}
+
+void live_crash_recorder::log_crashes() {
+  [[maybe_unused]] static const bool is_installed = install_crash_handlers();
 }
 
 void live_crash_recorder::watch_caf_worker() {

@@ -1,12 +1,13 @@
 #pragma once
-/// Records the work of a thread that receives SIGABRT, SIGSEGV, SIGBUS, SIGFPE or SIGILL, or calls
-/// exit(), and logs its stack. See runtime/node/crashes/crash_ledger.hpp.
+/// Records the work of a thread that receives SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL or SIGTRAP,
+/// or calls exit(), and logs its stack. See runtime/node/crashes/crash_ledger.hpp.
 ///
 /// A signal handler can neither build nor sign a message. It therefore only appends the crash to
 /// the file and leaves it here, where the thread of the busy heartbeats finds and announces it. The
 /// handler waits for that, but not for long, because the crashed thread may hold a lock that the
 /// other thread needs. It then passes the signal on, so core dumps and sanitizers still work.
 
+#include "runtime/live/posix/stall_detector.hpp"
 #include "runtime/node/crashes/crash_record.hpp"
 #include "runtime/ports/crash_recorder.hpp"
 
@@ -23,6 +24,12 @@ class live_crash_recorder final : public crash_recorder {
                       bool handles_signals);
   ~live_crash_recorder() override;
 
+  /// Leaves time for several announcements. Only the confirmations need a round trip, so a distant
+  /// peer learns of the crash all the same.
+  static constexpr auto announcement_time_max = 5 * stall_detector::check_interval;
+
+  /// Makes the process log its crashes from now on, although it has no node yet.
+  static void log_crashes();
   /// Makes a crash of the calling thread outside any scope count against work_of_caf_actors. Call
   /// on each thread of CAF's scheduler.
   static void watch_caf_worker();

@@ -51,7 +51,7 @@ const char* describe_crash_cause(crash_cause cause) {
     case crash_cause::SEGMENTATION_FAULT: return "SIGSEGV";
     case crash_cause::BUS_ERROR: return "SIGBUS";
     case crash_cause::ARITHMETIC_ERROR: return "SIGFPE";
-    case crash_cause::ILLEGAL_INSTRUCTION: return "SIGILL";
+    case crash_cause::ILLEGAL_INSTRUCTION: return "SIGILL or SIGTRAP";
     case crash_cause::EXIT: return "it called exit()";
     case crash_cause::HANG: return "it did not return";
     case crash_cause::MEMORY: return "it used up the memory";

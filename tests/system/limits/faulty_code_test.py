@@ -107,6 +107,13 @@ class FaultyCode(unittest.TestCase):
             status, body = cluster.request("a", "POST", "/api/v1/entities/buggy/procedure/fail?key=item0&reason=test")
             self.assertEqual((status, body["reason"]), (500, "parked"))
 
+    def test_a_crash_on_the_sample_keys_of_a_start_has_a_name_and_a_stack(self):
+        with FaultyCluster("request") as cluster:
+            cluster.start("a", env={**cluster.environment(False), "FAULTY_SAMPLES": "1"})
+            self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), -signal.SIGSEGV)
+            self.assertIn("the process is crashing in the handler: partition_by of buggy\n", cluster.output("a"))
+            self.assertIn("#0 understudy::fragile::strike(", cluster.output("a"))
+
     def test_another_build_or_other_settings_end_the_pause(self):
         def change_build(cluster):
             original = cluster.program.read_bytes()

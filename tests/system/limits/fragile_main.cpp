@@ -1,6 +1,9 @@
 // Runs the program of tests/support/fragile.hpp with real faults. With FAULTY_CODE=KIND in the
 // environment, runs that of faulty_code.hpp instead, whose code of that kind writes through a null
 // pointer if FAULTY_BUG is set too. `fragile code-kinds` prints the table of the kinds.
+//
+// With FAULTY_SAMPLES, partition_by() crashes for every key. With LINGER, the process does not end
+// after SIGABRT, as if it were writing a large core file.
 #include "tests/support/faulty_code.hpp"
 #include "tests/support/fragile.hpp"
 
@@ -46,6 +49,13 @@ void strike(Bug bug) {
       no_function();
       zero = 0;  // Prevents a tail call.
       return;
+    case Bug::TRAP:
+#if defined(__x86_64__)
+      asm volatile("int3");  // There, __builtin_trap() raises SIGILL.
+      return;
+#else
+      __builtin_trap();
+#endif
     case Bug::LOOP:
       for (;;) ::pause();
     case Bug::NULL_WRITE: *nowhere = 1; return;
@@ -75,6 +85,11 @@ static app make_faulty_app(const char* kind) {
   app program{.name = "faulty"};
   service buggy{"buggy"};
   add_faulty_code(program, buggy, find_code_kind(kind).requirement != needs::several_writers);
+  if (std::getenv("FAULTY_SAMPLES") != nullptr)
+    buggy.partition_by([](std::string_view key) {
+      strike(Bug::NULL_WRITE);
+      return key;
+    });
   program.services = {buggy};
   return program;
 }
@@ -100,5 +115,9 @@ int main(int argc, char** argv) {
     understudy::fragile::print_code_kinds();
     return 0;
   }
+  if (std::getenv("LINGER") != nullptr)
+    std::signal(SIGABRT, [](int) {
+      for (;;) ::pause();
+    });
   return understudy::main(argc, argv, understudy::fragile::make_app());
 }

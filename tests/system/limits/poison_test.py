@@ -16,6 +16,7 @@ import signal
 import socket
 import sys
 import unittest
+from unittest import mock
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
@@ -27,10 +28,10 @@ ANN, BOB = "127.0.0.1", "127.0.0.2"
 
 
 class FragileCluster(Cluster):
-    def __init__(self, replication="leader-follower", nodes="abc"):
+    def __init__(self, replication="leader-follower", nodes="abc", timing=""):
         self.parrots = {node: free_port() for node in nodes}
-        super().__init__(PROGRAM, f'profile = "lan"\n[service.other]\n[service.shop]\nreplication = "{replication}"\n', nodes,
-                         node_settings={node: f'parrot = "127.0.0.1:{port}"' for node, port in self.parrots.items()})
+        super().__init__(PROGRAM, f'profile = "lan"\n{timing}[service.other]\n[service.shop]\nreplication = "{replication}"\n',
+                         nodes, node_settings={node: f'parrot = "127.0.0.1:{port}"' for node, port in self.parrots.items()})
         self.exit_codes = []
 
     def __enter__(self):
@@ -85,7 +86,7 @@ class PoisonRequests(unittest.TestCase):
     def test_the_peers_learn_of_a_crash_without_a_restart(self):
         with FragileCluster() as cluster:
             for bug, cause, code in (("division", "SIGFPE", -signal.SIGFPE), ("overflow", "SIGSEGV", -signal.SIGSEGV),
-                                     ("nullCall", "SIGSEGV", -signal.SIGSEGV),
+                                     ("nullCall", "SIGSEGV", -signal.SIGSEGV), ("trap", "SIGILL or SIGTRAP", -signal.SIGTRAP),
                                      ("abort", "SIGABRT", -signal.SIGABRT), ("exit", "it called exit()", -signal.SIGABRT)):
                 entry = "b" if cluster.leader() == "a" else "a"
                 cluster.provoke(entry, ENTITY, bug=bug)
@@ -100,6 +101,17 @@ class PoisonRequests(unittest.TestCase):
                 self.assertIn("fragile_main.cpp:", cluster.output(victim).rpartition("fatal signal")[2])
                 cluster.restart_ended()
                 cluster.resume()
+
+    def test_the_peers_do_not_wait_for_the_end_of_a_crashed_process(self):
+        never_aborts = f"[timing]\nstall_timeout_ms = {PATIENCE_S * 1000}\n"
+        with (mock.patch.dict(os.environ, LINGER="1"), concurrent.futures.ThreadPoolExecutor() as pool,
+              FragileCluster(timing=never_aborts) as cluster):
+            victim = cluster.leader()
+            entry = "b" if victim == "a" else "a"
+            pool.submit(cluster.provoke, entry, ENTITY, bug="abort")
+            cluster.wait_until("the suspicion", lambda: f"{victim} is gone (it has announced its crash)" in cluster.output(entry))
+            wait_for("another key", lambda: cluster.serves(entry, ENTITY, "y"))
+            self.assertEqual(cluster.ended(), [])
 
     def test_one_client_ends_one_node_with_one_key_and_two_with_many(self):
         for replication, receiver in (("leader-follower", RECORD), ("leader-leader", ENTITY), ("leaderless", ENTITY),

@@ -8,12 +8,16 @@
 
 #include "runtime/live/net/datagrams/live_busy_heartbeat.hpp"
 
+#include "runtime/caf/post.hpp"
 #include "runtime/live/net/links/link_connection.hpp"
+#include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"
 
 #include <algorithm>
 #include <sys/socket.h>
 #include <utility>
+
+#include "messages/link.capnp.h"
 
 namespace understudy {
 
@@ -130,9 +134,10 @@ milliseconds live_busy_heartbeat::check_stalls(const node_context& node) {
   return busy;
 }
 
-/// Handles a received BusyHeartbeat. The incarnation check filters out foreign nodes, because a
-/// peer discloses its incarnation over the established link.
+/// Handles a received BusyHeartbeat or Leave. The incarnation check filters out foreign nodes,
+/// because a peer discloses its incarnation over the established link.
 void live_busy_heartbeat::receive(const resolved_address& from, const frame& f) {
+  if (f.type() == capnp::typeId<message::Leave>()) return receive_leave(f);
   if (f.type() != capnp::typeId<message::BusyHeartbeat>()) return;
   opened_frame opened{f};
   const auto heartbeat = opened.body<message::BusyHeartbeat>();
@@ -159,6 +164,16 @@ void live_busy_heartbeat::receive(const resolved_address& from, const frame& f) 
   if (busy > 0ms && !stalled_) send(it->first, peer, 0ms);
 }
 
+/// Passes the Leave of a peer that has announced its crash to the heartbeat monitor, which checks
+/// its incarnation.
+void live_busy_heartbeat::receive_leave(const frame& leave) const {
+  std::lock_guard lock{mutex_};
+  const auto it = peers_.find(leave.head().from.node);
+  if (it == peers_.end() || it->second.incarnation == 0) return;
+  if (it->second.announced_crash == it->second.incarnation)
+    post(node_->registry->find(monitor_key()), leave);
+}
+
 /// Takes note of the handler that blocks or ends `sender`. The caller holds the mutex.
 void live_busy_heartbeat::record_work(node_id sender, peer_state& peer,
                                       message::BusyHeartbeat::Reader heartbeat) {
@@ -182,7 +197,9 @@ void live_busy_heartbeat::record_work(node_id sender, peer_state& peer,
 
 /// Sends this node's crash, if there is one, to the peers that have not confirmed it.
 void live_busy_heartbeat::announce_crash() {
-  if (!recorder_->unconfirmed_crash(*node_->ports.clock)) return;
+  const auto& time = *node_->ports.clock;
+  const auto crash = recorder_->unconfirmed_crash(time);
+  if (!crash) return;
 
   // The dying process waits until every peer with a known process has confirmed the crash.
   std::lock_guard lock{mutex_};
@@ -192,7 +209,20 @@ void live_busy_heartbeat::announce_crash() {
     is_confirmed = false;
     if (peer.address) send(node, peer, 0ms);
   }
+
+  // The failover must not start earlier, or it could carry the work to a peer that would run it.
+  if (is_confirmed || time.now() - crash->at >= live_crash_recorder::announcement_time_max)
+    send_leave();
   if (is_confirmed) recorder_->confirm();
+}
+
+/// Tells the peers that this process has ended. The caller holds the mutex.
+void live_busy_heartbeat::send_leave() const {
+  const auto f = make_frame<message::Leave>(
+      {0, {node_->id, {}}, monitor_key(), {}},
+      [&](message::Leave::Builder leave) { leave.setIncarnation(node_->incarnation); });
+  for (const auto& [node, peer] : peers_)
+    if (peer.address) (void)transport_.send(0, node, *peer.address, f);
 }
 
 bool live_busy_heartbeat::is_congested(node_id to) const {

@@ -19,7 +19,8 @@
 ///
 /// A datagram also names the handler that blocks the event loop. If a handler is ending the
 /// process, the thread repeats that crash until each peer has confirmed it
-/// (live_crash_recorder.hpp).
+/// (live_crash_recorder.hpp). It then sends Leave, so that the failover does not wait while the
+/// process prints its stack or writes a core file.
 ///
 /// An event loop that is blocked on the disk does not count as busy, so another node takes over as
 /// after any failure. If UDP is blocked between two nodes, a long operation looks like a node
@@ -102,10 +103,12 @@ class live_busy_heartbeat final : public busy_heartbeat {
   };
 
   void receive(const resolved_address& from, const frame& f);
+  void receive_leave(const frame& leave) const;
   void send_heartbeats();
   bool is_congested(node_id to) const;
   void record_work(node_id sender, peer_state& peer, message::BusyHeartbeat::Reader heartbeat);
   void announce_crash();
+  void send_leave() const;
   void send(node_id receiver, const peer_state& peer, std::chrono::milliseconds busy) const;
   /// Returns the live peers from which no UDP datagram has arrived within 15 s after
   /// set_incarnation() registered the peer's current process. Each process start (incarnation) of a

@@ -35,8 +35,8 @@ void log_hook_failure(const node_context& node, std::string_view service, partit
 bool report_deletion(const node_context& node, std::string_view service, partition_id partition,
                      const commit_hook& hook) try {
   const deleted_records none;
-  const commit_event event{node, service, partition,          /*is_reset=*/true,
-                           {},   none,    /*is_deleted=*/true};
+  commit_event event{node, service, partition, /*is_reset=*/true, {}, none};
+  event.is_deleted = true;
   if (const auto observer = node.entity_host->commit_observer(service)) observer(event);
   if (!hook) return true;
   if (check_parked(node, work_of_commit_hook)) return false;

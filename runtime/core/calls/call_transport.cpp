@@ -80,15 +80,15 @@ void request_link::run(kj::FunctionParam<void()> code) const {
 }
 
 void request_link::run_callback(kj::FunctionParam<void()> callback) const {
-  const auto on_behalf = enter();
-  if (!on_behalf.request) return callback();
-  try {
-    callback();
-  } catch (...) {
-    if (!on_behalf.request->is_done() && on_behalf.request->end_by_expected_failure()) return;
-    on_behalf.request->end_by_bug();
-    throw;
-  }
+  run([&] {
+    try {
+      callback();
+    } catch (...) {
+      const auto request = lock();
+      const bool is_handled = request && !request->is_done() && request->end_by_expected_failure();
+      if (!is_handled) throw;
+    }
+  });
 }
 
 void call_state::complete(call_outcome&& result) {

@@ -8,8 +8,8 @@
 /// |---|---|---|
 /// | refuses the call before a handler has seen it | goes on | goes on |
 /// | is unavailable, or has no room for the handler's job | is rejected | goes on |
-/// | is gone, fails in other code, or its node is unreachable | is unknown, or waits | is repeated
-/// | | throws in this call, or crashes its node | is unknown | is unknown |
+/// | is gone, fails in other code, or is unreachable | is unknown, or waits | is repeated |
+/// | throws in this call, or crashes its node | is unknown | is unknown |
 ///
 /// An instance may only pass on that its callee is unavailable. The call then goes on only within
 /// the retry budget, because the next instance will probably ask the same callee.

@@ -254,5 +254,104 @@ TEST(FaultyHook, GetsAResetWhenItsPauseEndsAlthoughNothingIsWritten) {
   EXPECT_THAT(current_release().passed_keys, testing::SizeIs(1));
 }
 
+// -- Code that is under way when another node crashes in it
+
+/// The nodes on which the watched code has run without a crash.
+std::vector<std::string> nodes_that_ran;
+
+/// Crashes node a in the code `current_release().kind`, which the other nodes have by then started
+/// too, but run only later.
+struct latecomer : actor {
+  using requests = list<Trigger>;
+  static constexpr unsigned concurrency = 1;
+
+  void start() {
+    if (current_release().kind == "callback") after(10s + delay(), code());
+  }
+  void on(Trigger::Reader) {
+    if (current_release().kind == "request_callback") return void(after(delay(), code()));
+    // Elsewhere than on node a, the job has to wait for its slot.
+    if (node().name != "a") (void)run_job([] {});
+    (void)run_job(code());
+  }
+
+  duration delay() const { return node().name == "a" ? 1s : 3s; }
+  std::function<void()> code() const {
+    return [name = node().name] {
+      if (name == "a") strike(Bug::ABORT);
+      nodes_that_ran.push_back(name);
+    };
+  }
+};
+
+/// Crashes its node on any input.
+struct lingerer : connection {
+  ~lingerer() override { nodes_that_ran.push_back(name); }
+  void start() { name = node().name; }
+  void on_bytes(std::string_view) override { strike(Bug::ABORT); }
+  std::string name;
+};
+
+class CodeUnderWay : public testing::Test {
+ protected:
+  void start_cluster(std::string_view kind) {
+    current_release() = {kind};
+    cluster.emplace(cluster_options{.timing = *timing::profile("lan"), .restart_delay = 1s},
+                    app_factory{[] {
+                      return app{.name = "late",
+                                 .actors = {on_each_node<latecomer>("latecomer"),
+                                            on_each_connection<lingerer>("lingerer")}};
+                    }});
+    for (const auto* text : {"aborts, because", "has crashed"}) cluster->allow_failure(text);
+    cluster->world().set_job_duration(2s);
+    cluster->advance(5s);
+    nodes_that_ran.clear();
+  }
+  void trigger_at(const std::string& name, const char* key) {
+    test::outside_call{cluster->node(name), "latecomer", name, "ann", 1}.send<Trigger, Runs>(
+        [key](Trigger::Builder out) { out.setKey(key); });
+  }
+
+  std::optional<simulated_cluster> cluster;
+};
+
+TEST_F(CodeUnderWay, DoesNotRunTheCallbackOrTheJobOfAParkedRequest) {
+  for (const auto* kind : {"request_callback", "request_job"}) {
+    start_cluster(kind);
+    trigger_at("a", "bad");
+    cluster->advance(500ms);
+    trigger_at("b", "bad");
+    trigger_at("c", "good");
+    cluster->advance(10s);
+    EXPECT_EQ(cluster->node("a").crash_count(), 1u) << kind;
+    EXPECT_THAT(nodes_that_ran, testing::ElementsAre("c")) << kind;
+  }
+}
+
+TEST_F(CodeUnderWay, DoesNotRunTheCallbackOfAParkedActor) {
+  start_cluster("callback");
+  cluster->advance(30s);
+  EXPECT_EQ(cluster->node("a").crash_count(), 1u);
+  EXPECT_THAT(nodes_that_ran, IsEmpty());
+}
+
+TEST_F(CodeUnderWay, DoesNotRunTheDestructorOfAParkedConnection) {
+  start_cluster("connection");
+  const auto connect = [&](const char* name, const char* address) {
+    return simulated_connection{cluster->node(name), "lingerer", /*is_exact=*/true, address};
+  };
+  const auto guilty = connect("b", "10.0.0.1");
+  const auto innocent = connect("c", "10.0.0.2");
+  connect("a", "10.0.0.1").send("!");
+  cluster->advance(5s);
+  ASSERT_EQ(cluster->node("a").crash_count(), 1u);
+
+  nodes_that_ran.clear();  // The simulator destroys the objects of a crashed process.
+  guilty.close();
+  innocent.close();
+  cluster->advance(5s);
+  EXPECT_THAT(nodes_that_ran, testing::ElementsAre("c"));
+}
+
 }  // namespace
 }  // namespace understudy::fragile

@@ -13,7 +13,8 @@ add_subdirectory(support)
 
 understudy_test(runtime_test LABEL unit
                 FOLDERS messages runtime/config_file runtime/core runtime/node runtime/service runtime/storage runtime/supervision tidy)
-target_compile_definitions(runtime_test PRIVATE VECTORS_FOLDER="${PROJECT_SOURCE_DIR}/tests/data/vectors")
+target_compile_definitions(runtime_test PRIVATE VECTORS_FOLDER="${PROJECT_SOURCE_DIR}/tests/data/vectors"
+                           SOURCE_FOLDER="${PROJECT_SOURCE_DIR}")
 understudy_test(ports_test LABEL unit FOLDERS runtime/dns runtime/live runtime/ports runtime/simulation
                 LINK understudy::dns understudy::ldns)
 understudy_test(patterns_test LABEL sim FOLDERS actors/client actors/failover actors/health_checker actors/heartbeat actors/replication

@@ -42,6 +42,7 @@
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/frontend.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/toml_reader.hpp"
 #include "runtime/entity/entity_host.hpp"
@@ -454,7 +455,7 @@ caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
   if (!versions) throw std::runtime_error{versions.error().text};
   node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                   disk_limit::log_reserve_of(complete));
-  load_crashes(*node, shared.application.version, shared.config->shared_settings);
+  load_crashes(*node, shared.application.version, origin_of(*shared.config).shared_settings);
 
   // Complete the plan with the objects that belong to this node, and outlast its actors' restarts.
   auto plan = std::make_shared<node_plan>(shared);

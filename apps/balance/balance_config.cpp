@@ -78,11 +78,11 @@ void read_name_servers(const understudy::toml_reader& file,
   std::vector<std::string> dns_nodes;
   for (const auto& node : cluster.nodes)
     if (node.frontends.contains("dns")) dns_nodes.push_back(node.name);
-  if (dns_nodes.empty() && !cluster.is_received)
+  if (dns_nodes.empty() && !cluster.is_received())
     file.fail("node", "no node has the key dns, so no node would answer queries");
   std::map<std::string, std::string> public_addresses;
   if (const auto listed = zone.table("ns")) {
-    if (!cluster.is_received) listed->allow_only(dns_nodes);
+    if (!cluster.is_received()) listed->allow_only(dns_nodes);
     for (const auto& name : listed->keys()) public_addresses[name] = listed->string(name);
   }
   out.name_server_of = std::bind_front(name_server_of, public_addresses);
@@ -92,7 +92,7 @@ void read_name_servers(const understudy::toml_reader& file,
       out.zone.name_servers.push_back(*server);
     else if (public_addresses.contains(name))
       zone.table("ns")->fail(name, "must be the IP address that clients use");
-    else if (!cluster.is_received || name == cluster.nodes.front().name)
+    else if (!cluster.is_received() || name == cluster.nodes.front().name)
       zone.fail("ns", "node " + name + " listens at " + node.frontends.at("dns").host +
                           "; set the address that clients use: ns = { " + name +
                           " = \"192.0.2.1\" }");
@@ -180,7 +180,7 @@ void read_own_commands(const understudy::cluster_config& cluster, config& out) t
     const auto check = parent.table("check");
     return check ? check->strings_or("command", fallback) : fallback;
   };
-  const auto table = toml::parse(cluster.file_settings);
+  const auto table = toml::parse(cluster.file_settings());
   const understudy::toml_reader file{table, "", cluster.file};
   const auto fallback = command_in(file, {});
   std::map<std::string, command> listed;
@@ -204,7 +204,7 @@ config read_config(const understudy::toml_reader& file, const understudy::cluste
   read_zone(file, result.zone);
   read_name_servers(file, cluster, result);
   read_backends(file, cluster, result);
-  if (cluster.is_received) read_own_commands(cluster, result);
+  if (cluster.is_received()) read_own_commands(cluster, result);
   if (auto limits = file.table("limits")) {
     limits->allow_only({"responses_per_second", "tcp_connections_max"});
     result.responses_per_second = static_cast<std::uint32_t>(

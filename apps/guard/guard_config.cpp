@@ -1,6 +1,7 @@
 #include "apps/guard/guard_config.hpp"
 
 #include "runtime/config_file/common_tables.hpp"
+#include "runtime/config_file/group_tables.hpp"
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/core/config/address_config.hpp"
 #include "runtime/core/config/toml_file.hpp"

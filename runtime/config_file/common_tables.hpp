@@ -22,8 +22,8 @@ std::string default_profile_of(const toml_reader& file);
 void read_cluster_table(const toml_reader& file, const std::vector<std::string>& keys,
                         const std::vector<std::string>& profiles, cluster_config& out);
 
-/// Reads a `[[node]]` table except for `priority`. The values of `endpoint_keys` are stored in
-/// node_config::frontends. The table may also contain `other_keys`.
+/// Reads the common keys of a `[[node]]` table, and `interface`. The values of `endpoint_keys` are
+/// stored in node_config::frontends. The table may also contain `other_keys`.
 ///
 /// Only the node itself uses `data`, `tls`, `listen`, `interface` and `audit_file`. Unless the node
 /// is one of `local`, these keys may refer to unset variables, which then stay in the value.

@@ -6,6 +6,8 @@
 // 4. The keys that need both services and nodes, such as `witnesses` and `addresses`.
 // 5. [singleton.NAME], and the program's own tables.
 //
+// setting_table.cpp declares each key. This file adds the rules that relate two keys.
+//
 // The first invalid key throws config_error, which the public functions return as an error.
 //
 // The same code reads an operator's file and the *stored* settings that a node has received from
@@ -16,18 +18,17 @@
 #include <understudy/config.hpp>
 
 #include "runtime/config_file/common_tables.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/failure_domains.hpp"
-#include "runtime/config_file/node_keys.hpp"
+#include "runtime/config_file/group_tables.hpp"
 #include "runtime/config_file/node_validator.hpp"
+#include "runtime/config_file/setting_table.hpp"
+#include "runtime/config_file/setting_values.hpp"
 #include "runtime/config_file/shared_settings.hpp"
-#include "runtime/core/calls/actor_options.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
-#include "runtime/core/config/program_state.hpp"
 #include "runtime/core/config/toml_file.hpp"
 
 #include <algorithm>
-#include <cctype>
-#include <locale>
 #include <set>
 
 namespace understudy {
@@ -36,33 +37,29 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// The bounds of the settings that are sizes or rates in bytes.
-constexpr std::int64_t byte_setting_min = std::int64_t{1} << 16;
-constexpr std::int64_t byte_setting_max = std::int64_t{1} << 40;
+/// Reads a table that has no other keys than those of `rows`.
+template <class Config>
+void read_whole_table(const toml_reader& from, const setting_rows<Config>& rows, Config& out) {
+  from.allow_only(key_names(rows));
+  read_keys(from, rows, out);
+}
 
-/// Returns the length of the prefix "http://" or "https://" of `url`, or 0 if it has neither.
-std::size_t http_scheme_length(std::string_view url) {
-  for (const std::string_view scheme : {"http://", "https://"})
-    if (url.starts_with(scheme)) return scheme.size();
-  return 0;
+/// Returns the retired keys of `table` that `from` may have. Refuses those in a file.
+std::vector<std::string> admit_retired_keys(const toml_reader& from, std::string_view table,
+                                            bool is_stored) {
+  std::vector<std::string> admitted;
+  for (const auto& each : retired_keys) {
+    if (each.table != table || !from.has(each.name)) continue;
+    if (!is_stored) from.fail(each.name, std::string{each.advice});
+    admitted.emplace_back(each.name);
+  }
+  return admitted;
 }
 
 // -- Timing
 
-void read_duration(const toml_reader& from, const char* key, milliseconds& out) {
-  out = milliseconds{from.integer_or(key, 1, hour_ms, out.count())};
-}
-
 void read_timing(const toml_reader& from, timing& out) {
-  from.allow_only({"heartbeat_ms", "heartbeat_timeout_ms", "phi_threshold", "leader_heartbeat_ms",
-                   "election_timeout_min_ms", "stall_timeout_ms", "request_timeout_ms"});
-  read_duration(from, "heartbeat_ms", out.heartbeat);
-  read_duration(from, "heartbeat_timeout_ms", out.heartbeat_timeout);
-  out.phi_threshold = from.number_or("phi_threshold", 1, 100, out.phi_threshold);
-  read_duration(from, "leader_heartbeat_ms", out.leader_heartbeat);
-  read_duration(from, "election_timeout_min_ms", out.election_timeout_min);
-  read_duration(from, "stall_timeout_ms", out.stall_timeout);
-  read_duration(from, "request_timeout_ms", out.request_timeout);
+  read_whole_table(from, timing_keys(), out);
   // A node must not give up on work for which a client still waits.
   out.is_stall_timeout_set = from.has("stall_timeout_ms");
   if (!out.is_stall_timeout_set)
@@ -86,12 +83,6 @@ void read_timing(const toml_reader& from, timing& out) {
 
 // -- Services and singletons
 
-acknowledgement read_acknowledge(const toml_reader& from, acknowledgement fallback) {
-  const auto chosen =
-      from.choice_or("acknowledge", {"async", "quorum", "all"}, std::string{name_of(fallback)});
-  return parse_acknowledgement(chosen).value_or(fallback);
-}
-
 void reject_stateless_service(const toml_reader& from) {
   if (from.string_or("replication", "") == "none")
     from.fail("replication",
@@ -101,15 +92,16 @@ void reject_stateless_service(const toml_reader& from) {
 
 const pattern_traits& read_pattern(const toml_reader& from) {
   reject_stateless_service(from);
-  std::vector<std::string> names;
-  for (const auto& each : all_patterns()) names.emplace_back(each.name);
+  const auto& names = find_setting("service.NAME.replication")->choices;
   const auto chosen = from.choice_or("replication", names, "leader-follower");
   const auto& pattern = *std::ranges::find(all_patterns(), chosen, &pattern_traits::name);
 
-  // Refuse the keys that the pattern does not support. An empty value stands for any value.
-  for (const auto& each : pattern.rejected_keys)
-    if (from.has(each.key) && (each.value.empty() || from.string(each.key) == each.value))
-      from.fail(each.key, std::string{each.reason});
+  for (const auto& key : service_keys())
+    for (const auto& each : key.refusals) {
+      if (each.pattern != pattern.pattern || !from.has(key.name)) continue;
+      if (each.value.empty() || from.string(key.name) == each.value)
+        from.fail(key.name, each.reason);
+    }
   return pattern;
 }
 
@@ -125,8 +117,8 @@ read_policy read_read_policy(const toml_reader& from, const pattern_traits& patt
     // read_pattern() has refused those of the three levels that the pattern lacks. Any other value
     // gets the same error.
     if (level != "linearizable" && level != "quorum" && level != "local")
-      for (const auto& each : pattern.rejected_keys)
-        if (each.key == "reads") from.fail("reads", std::string{each.reason});
+      for (const auto& each : find_setting("service.NAME.reads")->refusals)
+        if (each.pattern == pattern.pattern) from.fail("reads", each.reason);
     if (level != "local" && is_async && !is_stored)
       from.fail("reads",
                 "with acknowledge = \"async\", a replaced leader may still serve reads; remove "
@@ -144,98 +136,79 @@ read_policy read_read_policy(const toml_reader& from, const pattern_traits& patt
   return {.mode = read_policy::kind::quorum};
 }
 
-/// Returns the fsync interval, or 0 for `durability = "fsync"`, which syncs before acknowledging.
-/// Stored settings may still have an interval with several writers, which counts as "fsync".
-milliseconds read_sync_interval(const toml_reader& from, replication_pattern pattern,
-                                bool is_stored) {
-  const bool interval = from.choice_or("durability", {"fsync", "interval"}, "fsync") == "interval";
-  if (interval && !has_total_order(pattern)) {
-    if (is_stored) return milliseconds{0};
-    from.fail("durability",
-              "\"interval\" needs replication = \"leader-follower\"; write durability = \"fsync\", "
-              "without sync_interval_ms");
+/// Checks `durability` against the pattern. Stored settings may still have an interval with several
+/// writers, which counts as "fsync".
+void check_durability(const toml_reader& from, service_config& service, bool is_stored) {
+  const bool has_interval = from.string_or("durability", "") == "interval";
+  if (has_interval && !has_total_order(service.replication)) {
+    if (!is_stored)
+      from.fail("durability",
+                "\"interval\" needs replication = \"leader-follower\"; write durability = "
+                "\"fsync\", without sync_interval_ms");
+    service.sync_interval = milliseconds{0};
   }
-  if (!interval && from.has("sync_interval_ms"))
+  if (!has_interval && from.has("sync_interval_ms"))
     from.fail("sync_interval_ms",
               "requires durability = \"interval\"; set that or remove this key");
-  if (!interval) return milliseconds{0};
-  return milliseconds{from.integer_or("sync_interval_ms", 1, 60'000, 100)};
 }
 
-void read_lease(const toml_reader& from, service_config& service) {
-  service.read_lease = from.boolean_or("read_lease", false);
-  if (!service.read_lease && from.has("clock_drift_ppm"))
-    from.fail("clock_drift_ppm", "requires read_lease = true; set that or remove this key");
-  service.clock_drift_ppm = static_cast<std::uint32_t>(
-      from.integer_or("clock_drift_ppm", 1, 500'000, service.clock_drift_ppm));
-}
-
-std::uint32_t read_partitions(const std::string& name, const toml_reader& from, bool passive,
-                              const config_schema& schema) {
-  const auto count = from.integer_or("partitions", 1, partitions_max, 1);
-  if (count == 1) return 1;
-  if (passive)
+void check_partitions(const toml_reader& from, const service_config& service,
+                      const config_schema& schema) {
+  if (service.partitions == 1) return;
+  if (service.failover == failover_pattern::active_passive)
     from.fail("partitions",
               "virtual addresses follow a single leader, but each partition has its own leader; "
               "remove this key or use failover = \"active-active\"");
 
   // A service can have partitions only if each of its requests can be routed to one.
+  const auto& name = service.name;
   if (const auto it = schema.unpartitionable.find(name); it != schema.unpartitionable.end())
     from.fail("partitions", "must be 1: " + name + " does not declare the keys of its request " +
                                 it->second + "; the program must call declare_keys<" + it->second +
                                 ">()");
-  return static_cast<std::uint32_t>(count);
 }
 
-void read_idempotency(const toml_reader& from, const timing& timing, service_config& service) {
-  // The first attempt and its retry may each take the request timeout.
-  const auto age_min = std::chrono::ceil<std::chrono::seconds>(2 * timing.request_timeout);
-  service.idempotency_age =
-      std::chrono::seconds{from.integer_or("idempotency_seconds", age_min.count(), INT32_MAX,
-                                           std::max(service.idempotency_age, age_min).count())};
+/// Rejects an unknown key of a service. Runs first, so that a typing error is reported as such.
+void check_service_keys(const toml_reader& from, bool is_stored) {
+  const auto& failovers = find_setting("service.NAME.failover")->choices;
+  const bool is_passive =
+      from.choice_or("failover", failovers, failovers.back()) == "active-passive";
+  auto known = key_names(service_keys());
+  for (auto& each : admit_retired_keys(from, "service", is_stored))
+    known.push_back(std::move(each));
+  if (is_passive) {
+    for (const auto& each : address_keys()) known.push_back(each.name);
+    for (const auto& each : group_keys()) known.push_back(each.name);
+  } else if (from.has("addresses")) {
+    from.fail("addresses", "addresses follow the leader only with failover = \"active-passive\"");
+  }
+  from.allow_only(known);
 }
 
 service_config read_service(const std::string& name, const toml_reader& from, const timing& timing,
                             const config_schema& schema, bool is_stored) {
-  auto failover = from.choice_or("failover", {"active-passive", "active-active"}, "active-active");
-  const bool passive = failover == "active-passive";
-  // Reject unknown keys first, so that a typing error is reported as such.
-  std::vector<std::string> known{
-      "failover",        "replication",      "acknowledge", "in_sync_lag_ms",
-      "durability",      "sync_interval_ms", "state",       "read_lease",
-      "clock_drift_ppm", "partitions",       "witnesses",   "reads",
-      "conflicts",       "replicas",         "coordinator", "idempotency_seconds"};
-  if (is_stored)
-    known.emplace_back("idempotency_memory");  // A removed key.
-  else if (from.has("idempotency_memory"))
-    from.fail("idempotency_memory", "idempotency keys take a share of memory_max; remove this key");
-  if (passive)
-    for (const auto* key : address_keys) known.emplace_back(key);
-  else if (from.has("addresses"))
-    from.fail("addresses", "addresses follow the leader only with failover = \"active-passive\"");
-  from.allow_only(known);
+  check_service_keys(from, is_stored);
 
-  // The pattern determines the defaults and the allowed values of the other keys.
+  // The pattern and the timing determine some defaults.
   const auto& pattern = read_pattern(from);
-  service_config service{.name = name,
-                         .replication = pattern.pattern,
-                         .acknowledge = read_acknowledge(from, pattern.acknowledge)};
-  service.reads = read_read_policy(from, pattern, service.acknowledge, is_stored);
-  if (from.choice_or("conflicts", {"newest", "siblings"}, "newest") == "siblings")
-    service.conflicts = conflict_policy::siblings;
-  service.client_coordinated =
-      from.choice_or("coordinator", {"node", "client"}, "node") == "client";
-  service.sync_interval = read_sync_interval(from, pattern.pattern, is_stored);
-  read_lease(from, service);
-  if (from.choice_or("state", {"memory", "rocksdb"}, "memory") == "rocksdb")
-    service.state = state_kind::rocksdb;
-  service.partitions = read_partitions(name, from, passive, schema);
-  read_idempotency(from, timing, service);
-  if (passive) service.failover = failover_pattern::active_passive;
-
+  service_config service{.name = name, .acknowledge = pattern.acknowledge};
   // A follower answers once per heartbeat, so a shorter lag would take it out of sync for nothing.
   service.in_sync_lag = std::max(service.in_sync_lag, 4 * timing.leader_heartbeat);
-  read_duration(from, "in_sync_lag_ms", service.in_sync_lag);
+  // The first attempt and its retry may each take the request timeout.
+  const auto age_min = std::chrono::ceil<std::chrono::seconds>(2 * timing.request_timeout);
+  service.idempotency_age = std::max(service.idempotency_age, age_min);
+  (void)from.integer_or("idempotency_seconds", age_min.count(), INT32_MAX, age_min.count());
+
+  read_keys(from, service_keys(), service);
+  service.reads = read_read_policy(from, pattern, service.acknowledge, is_stored);
+  check_durability(from, service, is_stored);
+  check_partitions(from, service, schema);
+  if (!service.read_lease && from.has("clock_drift_ppm"))
+    from.fail("clock_drift_ppm", "requires read_lease = true; set that or remove this key");
+  if (from.has("replicas") && from.has("witnesses"))
+    from.fail("replicas",
+              "cannot be combined with witnesses, which vote in every partition; remove one of "
+              "the two keys");
   if (service.in_sync_lag < 2 * timing.leader_heartbeat)
     from.fail("in_sync_lag_ms", "must be at least twice leader_heartbeat_ms (" +
                                     std::to_string(timing.leader_heartbeat.count()) + "), is " +
@@ -250,7 +223,7 @@ void read_services(const toml_reader& file, const config_schema& schema, cluster
       reject_stateless_service(from);
       from.fail("", "this program has no such service; it has " + join_with_or(known));
     }
-    out.services.push_back(read_service(name, from, out.timing, schema, out.is_received));
+    out.services.push_back(read_service(name, from, out.timing, schema, out.is_received()));
   }
 
   // The file and the program must have the same services.
@@ -282,25 +255,28 @@ bool uses_virtual_addresses(const cluster_config& config) {
   });
 }
 
-/// Reads the name of a failure domain, or returns an empty string if `key` is not set.
-std::string read_domain(const toml_reader& from, const char* key) {
-  constexpr std::size_t domain_bytes_max = 253;
-  auto name = from.string_or(key, "");
-  const auto is_allowed = [](char c) {
-    return std::isalnum(c, std::locale::classic()) || c == '-' || c == '_' || c == '.' || c == ':';
-  };
-  if (name.size() > domain_bytes_max || !std::ranges::all_of(name, is_allowed))
-    from.fail(key,
-              "\"" + name +
-                  "\" is not a valid name: use up to 253 letters, digits, '-', '_', '.' and ':'");
-  return name;
+/// Reads the keys of `[[node]]` that have one of `scopes`. Requires the node's name in `out`.
+void read_node_keys(const toml_reader& from, std::initializer_list<node_key_scope> scopes,
+                    const local_nodes& local, node_config& out) {
+  for (const auto& key : node_keys()) {
+    if (std::ranges::count(scopes, key.scope) == 0 || !from.has(key.name)) continue;
+    if (!key.is_private || local.contains(out.name)) {
+      key.read(from, key.name, out);
+      continue;
+    }
+    // An unset variable stays in the value, which is then still a path, but no endpoint.
+    const auto tolerant = from.tolerating_unset_variables(key.name);
+    const bool has_unset_variable = tolerant.string(key.name).find("${") != std::string::npos;
+    if (key.type != setting_type::endpoint || !has_unset_variable)
+      key.read(tolerant, key.name, out);
+  }
 }
 
 void read_nodes(const toml_reader& file, const config_schema& schema, const local_nodes& local,
                 cluster_config& out) {
   auto keys = node_key_names({node_key_scope::cluster});
   // A node that takes its settings from the cluster may get virtual addresses later.
-  if (out.is_received || uses_virtual_addresses(out))
+  if (out.is_received() || uses_virtual_addresses(out))
     for (auto& name : node_key_names({node_key_scope::addresses})) keys.push_back(std::move(name));
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
@@ -310,13 +286,7 @@ void read_nodes(const toml_reader& file, const config_schema& schema, const loca
       from.fail("priority",
                 "must be from 1 to 100, because every node with records can lead; write 1, and "
                 "give the nodes that should lead a higher priority");
-    node.priority = static_cast<unsigned>(from.integer_or("priority", 1, 100, node.priority));
-    node.memory_max = from.size_or("memory_max", memory_max_bytes_min, 0);
-    node.zone = read_domain(from, "zone");
-    node.host = read_domain(from, "host");
-    node.weight = static_cast<std::uint32_t>(from.integer_or("weight", 1, 1000, node.weight));
-    node.threads = static_cast<unsigned>(from.integer_or("threads", 1, 1024, 0));
-    node.http_threads = static_cast<unsigned>(from.integer_or("http_threads", 1, 64, 0));
+    read_node_keys(from, {node_key_scope::cluster}, local, node);
     if (node.http_threads != 0 && !serves_http(node))
       from.fail("http_threads",
                 "the node serves no HTTP; add the key admin or http, or remove this key");
@@ -326,24 +296,11 @@ void read_nodes(const toml_reader& file, const config_schema& schema, const loca
 
 // -- The keys that need both services and nodes
 
-/// Reads the replication factor of each service.
-void read_replicas(const toml_reader& file, cluster_config& out) {
-  for (const auto& [name, from] : file.tables_of("service")) {
-    if (!from.has("replicas")) continue;
-    if (from.has("witnesses"))
-      from.fail("replicas",
-                "cannot be combined with witnesses, which vote in every partition; remove one of "
-                "the two keys");
-    std::ranges::find(out.services, name, &service_config::name)->replicas =
-        static_cast<std::uint32_t>(from.integer_or("replicas", 1, 256, 0));
-  }
-}
-
 /// Checks that the nodes of the file offer enough failure domains for each replication factor.
 void check_failure_domains(const toml_reader& file, const cluster_config& config) {
   const auto count = count_failure_domains(config.nodes);
   for (const auto& [name, from] : file.tables_of("service")) {
-    const auto replicas = static_cast<std::size_t>(from.integer_or("replicas", 1, INT32_MAX, 1));
+    const auto replicas = std::max<std::size_t>(config.find_service(name)->replicas, 1);
     const auto fail = [&table = from, replicas](std::size_t found, const std::string& rest) {
       table.fail("replicas", "is " + std::to_string(replicas) + ", but the file has only " +
                                  std::to_string(found) + rest);
@@ -365,7 +322,7 @@ void check_failure_domains(const toml_reader& file, const cluster_config& config
 /// Marks the nodes that the key `witnesses` names. Requires that the nodes have been read.
 void read_witnesses(const toml_reader& file, cluster_config& out) {
   // A node that has joined learns from the view who is a witness.
-  if (out.is_received || out.nodes.empty()) return;
+  if (out.is_received() || out.nodes.empty()) return;
   std::set<std::string> names;
   for (const auto& [service, from] : file.tables_of("service")) {
     std::set<std::string> listed;
@@ -432,89 +389,6 @@ void read_service_addresses(const toml_reader& file, cluster_config& out) {
   }
 }
 
-// -- The remaining tables
-
-void read_log(const toml_reader& from, log_config& out) {
-  from.allow_only({"retain_bytes", "retain_seconds", "snapshot_bytes", "snapshot_bytes_per_second",
-                   "snapshot_transfers_max", "segment_bytes", "loss_journal_bytes"});
-  const auto bytes = [&from](const char* key, std::int64_t low, std::uint64_t& value) {
-    value = static_cast<std::uint64_t>(
-        from.integer_or(key, low, byte_setting_max, static_cast<std::int64_t>(value)));
-  };
-  bytes("retain_bytes", 0, out.retain_bytes);
-  bytes("segment_bytes", byte_setting_min, out.segment_bytes);
-  bytes("snapshot_bytes", byte_setting_min, out.snapshot_bytes);
-  bytes("loss_journal_bytes", byte_setting_min, out.loss_journal_bytes);
-  bytes("snapshot_bytes_per_second", byte_setting_min, out.snapshot_rate);
-  constexpr std::int64_t decade_seconds = 10 * 366 * 86'400;
-  out.retain_for = std::chrono::seconds{
-      from.integer_or("retain_seconds", 0, decade_seconds, out.retain_for.count())};
-  out.snapshot_transfers_max = static_cast<std::uint64_t>(from.integer_or(
-      "snapshot_transfers_max", 1, 64, static_cast<std::int64_t>(out.snapshot_transfers_max)));
-}
-
-void read_moves(const toml_reader& from, move_config& out) {
-  constexpr std::int64_t month_seconds = 31 * 86'400;
-  from.allow_only({"rebuild_after_seconds", "bytes_per_second"});
-  out.rebuild_after = std::chrono::seconds{
-      from.integer_or("rebuild_after_seconds", 1, month_seconds, out.rebuild_after.count() / 1000)};
-  out.bytes_per_second = static_cast<std::uint64_t>(
-      from.integer_or("bytes_per_second", byte_setting_min, byte_setting_max,
-                      static_cast<std::int64_t>(out.bytes_per_second)));
-}
-
-tracing_config read_tracing(const toml_reader& from) {
-  from.allow_only({"endpoint", "sample"});
-  tracing_config tracing{from.string_or("endpoint", "")};
-  const std::string_view url = tracing.endpoint;
-  const auto host = http_scheme_length(url);
-  const auto path = url.find('/', host);
-  const bool has_all_parts = host != 0 && path != host && path != url.npos;
-  const bool is_printable = std::ranges::all_of(url, [](char c) { return c > ' ' && c <= '~'; });
-  if (from.has("endpoint") && !(has_all_parts && is_printable))
-    from.fail("endpoint",
-              "must be the full URL of a collector's OTLP/HTTP receiver, such as "
-              "\"http://127.0.0.1:4318/v1/traces\"");
-  if (url.find_first_of("@?") != url.npos)
-    from.fail("endpoint",
-              "must have neither credentials nor a query, because every reader sees the settings; "
-              "let a collector next to the nodes log in to your backend");
-  if (from.has("sample")) tracing.sample = from.number_or("sample", 0, 1, 1);
-  return tracing;
-}
-
-/// A browser writes an origin in lower case, and without a path or the scheme's default port.
-std::vector<std::string> read_http_origins(const toml_reader& from) {
-  const auto origins = from.strings_or("http_origins", {});
-  for (const auto& each : origins) {
-    const auto host = http_scheme_length(each);
-    const bool has_host = host != 0 && host < each.size();
-    const bool has_default_port = each.ends_with(each.starts_with("https://") ? ":443" : ":80");
-    const bool has_other_characters =
-        each.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.:[]", host) != each.npos;
-    if (!has_host || has_default_port || has_other_characters)
-      from.fail("http_origins",
-                "\"" + each +
-                    "\" is not an origin; list each one as a browser sends it, such as "
-                    "\"https://shop.example.com\" or \"http://localhost:5173\"");
-  }
-  return origins;
-}
-
-std::vector<std::string> read_http_hosts(const toml_reader& from) {
-  std::vector<std::string> hosts;
-  for (const auto& each : from.strings_or("http_hosts", {})) {
-    // With any port appended, the parser of endpoints checks the name.
-    const auto parsed = parse_endpoint(each + ":80");
-    if (!parsed)
-      from.fail("http_hosts", "\"" + each +
-                                  "\" is not a host name; list each name in full and without a "
-                                  "port, such as \"kv.example.com\"");
-    hosts.push_back(without_final_dot((*parsed).host));
-  }
-  return hosts;
-}
-
 // -- The whole file
 
 /// Reads a whole configuration. `other_nodes` is null unless it was received from a cluster.
@@ -530,28 +404,22 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   from.allow_only(known);
   cluster_config config;
   config.file = file;
-  config.file_settings = config.shared_settings = shared_settings_of(from);
-  config.is_received = other_nodes != nullptr;
+  const auto text = shared_settings_of(from);
+  edit_origin(config) = {
+      .shared_settings = text, .file_settings = text, .is_received = other_nodes != nullptr};
 
   // The table [cluster] comes first, because its profile gives the defaults of the others.
-  std::vector<std::string> cluster_keys{"name",  "profile",   "insecure",   "auto_init",
-                                        "users", "anonymous", "http_hosts", "http_origins"};
-  if (const auto cluster = from.table("cluster"); cluster && cluster->has("existing")) {
-    if (!config.is_received)
-      cluster->fail("existing", "was removed; delete this key, and write auto_init = false");
-    cluster_keys.emplace_back("existing");  // Stored settings may still have the key.
-  }
-  read_cluster_table(from, cluster_keys, {"fast", "local", "lan", "wan"}, config);
-  if (auto overrides = from.table("timing")) read_timing(*overrides, config.timing);
-  if (auto link = from.table("link")) {
-    link->allow_only({"max_inflight"});
-    config.link.max_inflight = static_cast<std::uint64_t>(
-        link->integer_or("max_inflight", 1 << 20, byte_setting_max,
-                         static_cast<std::int64_t>(config.link.max_inflight)));
-  }
-  if (auto log = from.table("log")) read_log(*log, config.log);
-  if (auto moves = from.table("moves")) read_moves(*moves, config.moves);
-  if (auto tracing = from.table("tracing")) config.tracing = read_tracing(*tracing);
+  auto keys = key_names(cluster_keys());
+  if (const auto cluster = from.table("cluster"))
+    for (auto& each : admit_retired_keys(*cluster, "cluster", config.is_received()))
+      keys.push_back(std::move(each));
+  read_cluster_table(from, keys, find_setting("cluster.profile")->choices, config);
+  if (const auto table = from.table("timing")) read_timing(*table, config.timing);
+  if (const auto table = from.table("link")) read_whole_table(*table, link_keys(), config.link);
+  if (const auto table = from.table("log")) read_whole_table(*table, log_keys(), config.log);
+  if (const auto table = from.table("moves")) read_whole_table(*table, move_keys(), config.moves);
+  if (const auto table = from.table("tracing"))
+    read_whole_table(*table, tracing_keys(), config.tracing);
 
   // The services decide which keys a node may have.
   read_services(from, schema, config);
@@ -563,7 +431,6 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   // The remaining keys and checks need both the services and the nodes.
   check_anonymous_access(from, config, schema.public_frontend_keys);
   if (is_founding) check_failure_domains(from, config);
-  read_replicas(from, config);
   read_witnesses(from, config);
   read_service_addresses(from, config);
   // The other nodes of the view are added late, because the checks above apply only to a file.
@@ -597,22 +464,14 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
   auto from = file.table("cluster");
   if (!from) file.fail("cluster", "missing; a configuration begins with [cluster]");
   from->allow_only(keys);
-  out.name = from->string("name");
-  check_name(from->location("name"), out.name);
+  if (!from->has("name")) from->fail("name", "missing");
   // The cluster's settings name any other default than "local"; see shared_settings_of().
-  if (!out.is_received) out.profile = default_profile_of(file);
+  if (!out.is_received()) out.profile = default_profile_of(file);
   out.profile = from->choice_or("profile", profiles, out.profile);
-  out.timing = *timing::profile(out.profile);
-  out.insecure = from->boolean_or("insecure", false);
   // Only a cluster on loopback creates itself by default.
-  out.auto_init =
-      !out.is_received && from->boolean_or("auto_init", default_profile_of(file) == "local");
-  out.users = resolve_path(from->string_or("users", ""));
-  if (from->has("users") && out.users.empty()) from->fail("users", "must be a file, is empty");
-  if (from->has("anonymous"))
-    out.anonymous = from->choice_or("anonymous", {"none", "read", "write", "operate"}, "none");
-  out.http_hosts = read_http_hosts(*from);
-  out.http_origins = read_http_origins(*from);
+  out.auto_init = !out.is_received() && default_profile_of(file) == "local";
+  read_keys(*from, cluster_keys(), out);
+  out.timing = *timing::profile(out.profile);
 }
 
 void check_anonymous_access(const toml_reader& file, const cluster_config& config,
@@ -642,36 +501,24 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
   known.insert(known.end(), endpoint_keys.begin(), endpoint_keys.end());
   from.allow_only(known);
   node_config node;
-  node.name = from.string("name");
-  check_name(from.location("name"), node.name);
-  if (node.name == detail::any_node)
-    from.fail("name", "\"any\" stands for any node in a call to an actor; choose another name");
-  node.address = read_endpoint(from.location("address"), from.string("address"));
-  if (from.has("admin")) node.admin = read_endpoint(from.location("admin"), from.string("admin"));
-
-  // Only the node itself uses these keys, so another node may lack their variables.
-  const auto private_string = [&](const char* key) {
-    return (local.contains(node.name) ? from : from.tolerating_unset_variables(key))
-        .string_or(key, "");
-  };
-  const auto listen = private_string("listen");
-  const bool has_unset_variable = !local.contains(node.name) && listen.find("${") != listen.npos;
-  if (from.has("listen") && !has_unset_variable)
-    node.listen = read_endpoint(from.location("listen"), listen);
+  node.name = read_node_name(from, "name");
+  if (!from.has("address")) from.fail("address", "missing");
+  read_node_keys(from, {node_key_scope::common, node_key_scope::addresses}, local, node);
   if (!from.has("data")) from.fail("data", "missing");
-  node.data = resolve_path(private_string("data"));
-  if (node.data.empty()) from.fail("data", "must be a directory, is empty");
-  node.interface = private_string("interface");
-  node.audit_file = resolve_path(private_string("audit_file"));
-  node.tls = resolve_path(private_string("tls"));
-  if (from.has("tls") && node.tls.empty()) from.fail("tls", "must be a directory, is empty");
-  node.certificate_name = from.string_or("certificate_name", "");
   for (const auto& key : endpoint_keys)
-    if (from.has(key)) node.frontends[key] = read_endpoint(from.location(key), from.string(key));
+    if (from.has(key)) node.frontends[key] = read_endpoint_at(from, key);
   // The HTTP server tells its two ports apart by their numbers.
   if (node.frontends.contains(http_key) && node.frontends[http_key].port == node.admin.port)
     from.fail(http_key, "has the same port as admin; choose another port");
   return node;
+}
+
+bool cluster_config::is_received() const {
+  return origin_of(*this).is_received;
+}
+
+const std::string& cluster_config::file_settings() const {
+  return origin_of(*this).file_settings;
 }
 
 const node_config* cluster_config::find_node(std::string_view node) const {

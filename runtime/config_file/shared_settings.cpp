@@ -10,11 +10,11 @@
 #include "runtime/config_file/shared_settings.hpp"
 
 #include "runtime/config_file/common_tables.hpp"
+#include "runtime/config_file/setting_table.hpp"
 
 #include <xxhash.h>
 
 #include <algorithm>
-#include <array>
 #include <map>
 #include <sstream>
 
@@ -84,6 +84,14 @@ void erase_check_commands(toml::node& node) {
   }
 }
 
+/// Removes the keys that matter only for the creation of the cluster. `table` may be null.
+template <class Rows>
+void erase_founding_keys(toml::table* table, const Rows& rows) {
+  if (table == nullptr) return;
+  for (const auto& each : rows)
+    if (each.effect == takes_effect::at_founding) table->erase(each.name);
+}
+
 /// Returns the values of the settings `text` that nodes take from the cluster, by their keys.
 std::map<std::string, std::string> shared_values_of(const std::string& text) {
   auto table = parse_or_empty(text);
@@ -139,11 +147,9 @@ status check_no_retired_values(const std::string& text, const timing& timing) tr
 
 std::string shared_settings_of(const toml_reader& root) {
   auto table = parse_or_empty(root.text_without("node"));
-  // `witnesses` and `auto_init` only matter for the creation of the cluster.
   if (auto* services = table["service"].as_table())
-    for (auto&& [name, each] : *services)
-      if (auto* keys = each.as_table()) keys->erase("witnesses");
-  if (auto* cluster = table["cluster"].as_table()) cluster->erase("auto_init");
+    for (auto&& [name, each] : *services) erase_founding_keys(each.as_table(), service_keys());
+  erase_founding_keys(table["cluster"].as_table(), cluster_keys());
   // The settings have no addresses, from which a node that joins could derive the same default.
   if (const auto profile = default_profile_of(root); profile != "local")
     if (auto* cluster = table["cluster"].as_table()) cluster->insert("profile", profile);
@@ -174,13 +180,8 @@ status check_added_tables(const std::string& previous, const std::string& next,
 }
 
 bool settings_difference::is_live() const {
-  constexpr std::array<std::string_view, 8> live_keys{
-      "cluster.anonymous",      "cluster.http_hosts",
-      "cluster.http_origins",   "cluster.insecure",
-      "cluster.users",          "log.snapshot_bytes_per_second",
-      "moves.bytes_per_second", "moves.rebuild_after_seconds"};
-  return std::ranges::count(live_keys, key) > 0 ||
-         (key.starts_with("service.") && key.ends_with(".replicas"));
+  const auto* row = find_setting(key);
+  return row != nullptr && row->effect == takes_effect::at_once;
 }
 
 std::string settings_difference::describe() const {
@@ -195,10 +196,7 @@ std::vector<settings_difference> compare_settings(const std::string& before,
   // Give `old_values` the keys of both texts. An empty value means that the key is not set.
   for (const auto& each : new_values) old_values.try_emplace(each.first);
 
-  // Stored settings may still have removed keys.
-  std::erase_if(old_values, [](const auto& each) {
-    return each.first == "cluster.existing" || each.first.ends_with(".idempotency_memory");
-  });
+  std::erase_if(old_values, [](const auto& each) { return is_retired(each.first); });
 
   std::vector<settings_difference> differences;
   for (const auto& [key, value] : old_values) {

@@ -95,7 +95,7 @@ check_config read_check(const toml_reader& from, const check_config& fallback,
 
   // A command is never taken from settings that came over the network. See the header.
   if (probe.kind == probe_kind::http) read_http(from, probe);
-  if (probe.kind == probe_kind::command && !cluster.is_received) read_command(from, probe);
+  if (probe.kind == probe_kind::command && !cluster.is_received()) read_command(from, probe);
   return check;
 }
 

@@ -17,8 +17,8 @@ namespace understudy {
 ///
 /// `cluster` is the configuration to which `from` belongs. If the node has received it from the
 /// cluster, the key `command` is ignored, because whoever may change the settings could otherwise
-/// run any program on every node. Take the command from `cluster.file_settings` instead. A command
-/// check without a command always fails.
+/// run any program on every node. Take the command from `cluster.file_settings()` instead. A
+/// command check without a command always fails.
 check_config read_check(const toml_reader& from, const check_config& fallback,
                         const cluster_config& cluster);
 

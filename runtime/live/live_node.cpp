@@ -9,6 +9,7 @@
 #include "runtime/live/live_node.hpp"
 
 #include "runtime/caf/call_on_loop.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/live/file_modes.hpp"
 #include "runtime/live/live_executor.hpp"
@@ -156,7 +157,7 @@ status live_node::follow_settings(node_context& context, const cluster_config& c
       std::make_shared<user_directory>(context.ports.clock, context.ports.log, context.metrics);
 
   // With shared settings, the users come from the cluster view.
-  if (!cluster.shared_settings.empty()) {
+  if (!origin_of(cluster).shared_settings.empty()) {
     context.access.settings = std::make_shared<node_settings>(
         cluster, load_repair(*disk_), context.access.users, context.ports.log);
     if (context.view()->generation() > 0) context.access.settings->follow(*context.view());

@@ -373,7 +373,7 @@ void cluster_operator::apply_settings() {
   choices draw{random_.next()};
   draw_settings(file, draw, 0.3);
   const auto before = cluster_.view()->settings;
-  const versioned_text next{file.parse()->shared_settings, before.version};
+  const versioned_text next{file.parse()->file_settings(), before.version};
   names changes;
   for (const auto& each : compare_settings(before.text, next.text))
     changes.push_back(each.describe());

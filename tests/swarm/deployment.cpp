@@ -3,6 +3,7 @@
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/program.hpp"
 #include "actors/replication/leader_follower/group.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/coverage.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
@@ -22,6 +23,10 @@ void tighten(replica_limits& limits) {
   limits.snapshot_chunk_bytes = 1024;
 }
 
+const std::string& settings_text_of(const cluster_config& config) {
+  return origin_of(config).shared_settings;
+}
+
 std::string first_users() {
   user_table users;
   (void)users.add(
@@ -35,7 +40,7 @@ own_settings own_settings_of(const std::string& name, const machine& host,
                    .keys = host.file.nodes.at(name),
                    .is_witness = host.is_witness || listed.find_node(name)->is_witness,
                    .file = listed.file,
-                   .file_settings = listed.file_settings};
+                   .file_settings = listed.file_settings()};
   for (auto& each : own.keys) std::erase(each.second, '\'');
   return own;
 }
@@ -205,23 +210,22 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   if (machines.at(node->name).is_lost) throw std::runtime_error{"the machine is lost"};
   if (!is_foreign) record_losses_at_start(host);
   auto listed = *machines.at(node->name).file.parse();
-  if (!listed.users.empty()) listed.file_users = first_users();
+  if (!listed.users.empty()) edit_origin(listed).file_users = first_users();
   auto application = make_application(listed, outside);
   add_plain_actors(application, listed, is_foreign ? foreign_actors_ : actors);
   run_options options;
   options.embedding.emplace();  // A simulated node has neither client ports nor an interface.
   options.accepted_schema_change = machines.at(node->name).accepted_schema_change;
-  if (machines.at(node->name).applies_settings) options.file_to_apply = listed.file_settings;
+  if (machines.at(node->name).applies_settings) options.file_to_apply = listed.file_settings();
   auto started =
       is_foreign ? listed : configure(*node, listed, machine_language_of(application, options));
   const auto valid =
       started ? validate_data_directory(*started, *node->ports.disk) : started.error();
   if (!valid) throw std::runtime_error{valid.error().text};
-  if (std::ranges::count(versions_, started->shared_settings, &cluster_config::shared_settings) ==
-      0)
+  if (std::ranges::count(versions_, settings_text_of(*started), settings_text_of) == 0)
     versions_.push_back(*started);
-  started->accepted_schema_change = options.accepted_schema_change;
-  started->file_users = listed.file_users;
+  edit_origin(*started).accepted_schema_change = options.accepted_schema_change;
+  edit_origin(*started).file_users = origin_of(listed).file_users;
   apply_config(*node, *started);
   if (is_foreign) {
     for (auto& each : started->services) each.addresses.reset();
@@ -229,8 +233,8 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   }
   for (auto& each : processes_)
     if (each.node == node->name) each.replaced_at = std::min(each.replaced_at, world_.now());
-  processes_.push_back({node->name, &*std::ranges::find(versions_, started->shared_settings,
-                                                        &cluster_config::shared_settings)});
+  processes_.push_back(
+      {node->name, &*std::ranges::find(versions_, settings_text_of(*started), settings_text_of)});
   // Slow handlers run ahead of the simulation, and so beyond the end of their process.
   std::erase_if(outside.fencing_tokens, [&](const auto& each) {
     return each.first.second == node->name && each.first.first > world_.now();
@@ -285,7 +289,7 @@ result<cluster_config> deployment::configure(const node_context& node, const clu
   const auto own = own_settings_of(node.name, host, listed);
   if (host.joined) return received_config(*known, own, schema);
   auto merged = merge_with_file(*known, {own}, listed, schema);
-  if (merged) merged->has_stored_settings = static_cast<bool>(stored);
+  if (merged) edit_origin(*merged).has_stored_view = static_cast<bool>(stored);
   return merged;
 }
 

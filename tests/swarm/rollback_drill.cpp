@@ -67,7 +67,7 @@ class rollback_drill {
 
   /// Undoes the commands of the storm. Returns false if the cluster refuses that.
   bool apply_good_file() {
-    const versioned_text next{good_.parse()->file_settings, cluster_.view()->settings.version};
+    const versioned_text next{good_.parse()->file_settings(), cluster_.view()->settings.version};
     const auto fill = [&](auto command) {
       write_text(next, command.initUpdateShared().initSettings());
     };
@@ -132,7 +132,7 @@ class rollback_drill {
 
   std::string find_other_settings() {
     const auto stored = cluster_.view()->settings;
-    const auto wanted = with_removed_services(good_.parse()->file_settings, stored.text);
+    const auto wanted = with_removed_services(good_.parse()->file_settings(), stored.text);
     if (const auto changes = compare_settings(stored.text, wanted); !changes.empty())
       return "the cluster's settings differ from the good file\n  " + changes.front().describe();
     for (const auto& name : cluster_.members()) {

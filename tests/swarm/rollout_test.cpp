@@ -57,7 +57,7 @@ class Rollout : public testing::Test {
   std::string changes() {
     std::string text;
     for (const auto& each :
-         compare_settings(cluster_->config().shared_settings, cluster_->view()->settings.text))
+         compare_settings(cluster_->config().file_settings(), cluster_->view()->settings.text))
       text += each.key + "=" + each.after;
     return text;
   }
@@ -67,7 +67,7 @@ class Rollout : public testing::Test {
     edited.shared["log"]["retain_seconds"] = std::to_string(seconds);
     ASSERT_EQ(cluster_->console().command([&](auto command) {
       auto settings = command.initUpdateShared().initSettings();
-      settings.setText(edited.parse()->shared_settings);
+      settings.setText(edited.parse()->file_settings());
       settings.setVersion(cluster_->view()->settings.version);
     }),
               "");

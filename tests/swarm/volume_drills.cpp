@@ -1,5 +1,6 @@
 #include "tests/swarm/volume_drills.hpp"
 
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/live/net/links/peer_directory.hpp"
 #include "tests/swarm/probes.hpp"
 #include "tests/swarm/workload.hpp"
@@ -27,7 +28,7 @@ std::string describe_dial(deployment& copies, const std::string& name, const clu
   const auto node = copies.world().node(name).context();
   if (!node) return {};
   auto config = *copies.machines.at(name).file.parse();
-  config.is_received = copies.machines.at(name).joined != nullptr;
+  edit_origin(config).is_received = copies.machines.at(name).joined != nullptr;
   peer_directory peers{config, node->id, node->observed->distrusted};
   peers.follow(node->view());
   for (const auto& each : stored.nodes) peers.add_member(each.name, each.address);

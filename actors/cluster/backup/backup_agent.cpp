@@ -20,6 +20,7 @@
 #include "actors/replication/replica/change_feed.hpp"
 #include "actors/replication/replica/replica_position.hpp"
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/work/stored_record.hpp"
@@ -244,7 +245,7 @@ class backup_agent final : public node_actor {
       out.setViewVersion(view->is_provisional ? 0 : view->version);
       out.setCatalog(data_of(view->schemas.get()));
       out.setVersions(data_of(encode_catalog(*versions_)));
-      out.setAcceptedChange(config_->accepted_schema_change);
+      out.setAcceptedChange(origin_of(*config_).accepted_schema_change);
     });
   }
 
@@ -568,7 +569,8 @@ class backup_agent final : public node_actor {
     if (request.getOffset() == 0) staged.clear();
     if (request.getTotalBytes() > config_->link.max_frame / 2)
       return failure{errc::invalid_input, "a record of " + std::to_string(request.getTotalBytes()) +
-                                              " bytes is too large; raise link.max_frame"};
+                                              " bytes is too large; the limit is " +
+                                              std::to_string(config_->link.max_frame / 2)};
 
     // Each part must continue where the previous one has ended.
     if (request.getOffset() != staged.size() ||

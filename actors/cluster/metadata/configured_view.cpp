@@ -2,6 +2,7 @@
 
 #include "actors/cluster/metadata/placement/planner.hpp"
 #include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/cluster/priorities.hpp"
 
@@ -30,11 +31,11 @@ bool runs_group(const cluster_config& config, const std::string& name) {
 
 cluster_view configured_view(cluster_view base, const cluster_config& config) {
   ++base.version;
-  base.settings = {config.shared_settings};
-  base.users = {config.file_users};
+  base.settings = {origin_of(config).shared_settings};
+  base.users = {origin_of(config).file_users};
   base.rebuild_after_ms = static_cast<std::uint32_t>(config.moves.rebuild_after.count());
   base.is_provisional = true;
-  base.file_hash = hash_settings(config.shared_settings);
+  base.file_hash = hash_settings(origin_of(config).shared_settings);
 
   // The first view assumes that all nodes have the same file.
   for (auto& each : base.nodes) {

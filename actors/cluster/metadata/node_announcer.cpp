@@ -15,6 +15,7 @@
 
 #include "actors/cluster/metadata/configured_view.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
@@ -62,7 +63,7 @@ class node_announcer final : public node_actor {
  protected:
   caf::behavior make_behavior() override {
     post(node().registry->find(partition_manager_key()), watch_view{handle()});
-    if (const auto& error = cluster_->stored_settings_error; !error.empty())
+    if (const auto& error = origin_of(*cluster_).stored_settings_error; !error.empty())
       report("has started with the settings of " + cluster_->file +
              ", because it cannot use the stored ones: " + error);
     tick();
@@ -139,10 +140,10 @@ class node_announcer final : public node_actor {
   /// which are the ones in effect. An operator might otherwise expect an edit to work.
   void report_file_differences() const {
     const auto shared = node().access.settings->current();
-    const auto& own = cluster_->file_settings;
+    const auto& own = cluster_->file_settings();
     // A file that the node applies may have changed the settings since the start.
-    const auto& used =
-        node().access.settings->file_to_apply ? shared->settings.text : cluster_->shared_settings;
+    const auto& used = node().access.settings->file_to_apply ? shared->settings.text
+                                                             : origin_of(*cluster_).shared_settings;
     // A file for `run --join` needs only the cluster's name.
     if (has_tables_besides_cluster(own) || !has_tables_besides_cluster(used))
       if (const auto keys = keys_of(compare_settings(used, with_removed_services(own, used)));
@@ -154,7 +155,8 @@ class node_announcer final : public node_actor {
             change ? "if the file is newer, run `settings apply --config " + cluster_->file + "`"
                    : change.error().text));
       }
-    if (!cluster_->file_users.empty() && cluster_->file_users != shared->users.text)
+    if (!origin_of(*cluster_).file_users.empty() &&
+        origin_of(*cluster_).file_users != shared->users.text)
       report("uses the cluster's users, and ignores " + cluster_->users +
              ", which differs; change users with the command `users`");
   }
@@ -322,7 +324,7 @@ class node_announcer final : public node_actor {
             // A restart helps only if it would bring other settings. That is not so while the
             // newest view is not on the disk yet, or while a repair overrides the view's settings.
             .needs_restart = !current->restart_keys.empty() && current->settings.text == stored,
-            .has_empty_disk = !cluster_->has_stored_settings};
+            .has_empty_disk = !origin_of(*cluster_).has_stored_view};
   }
 
   /// Returns true if this node may restart now, and keeps the time for which it has waited.
@@ -348,7 +350,8 @@ class node_announcer final : public node_actor {
                                               const cluster_view& view) const {
     if (facts.equals_stored_settings) return {};
     const auto advice = "run `settings apply` with the file of " + node().name;
-    if (const auto& error = cluster_->stored_settings_error; !error.empty() && facts.needs_restart)
+    if (const auto& error = origin_of(*cluster_).stored_settings_error;
+        !error.empty() && facts.needs_restart)
       return {not_added(
           "settings",
           "its file has not changed, but it cannot start with the stored settings: " + error,
@@ -377,8 +380,8 @@ class node_announcer final : public node_actor {
       file_action_ = "apply-settings " + describe_settings_change(view.settings.text, next.text);
       auto basis = view;
       // Settings that ask for logins would be refused in a cluster that has no operator.
-      if (view.users.text.empty() && !cluster_->file_users.empty()) {
-        first_users.text = cluster_->file_users;
+      if (view.users.text.empty() && !origin_of(*cluster_).file_users.empty()) {
+        first_users.text = origin_of(*cluster_).file_users;
         basis.users = first_users;
         file_action_ += " " + describe_users_change({}, first_users.text);
       }
@@ -445,7 +448,7 @@ class node_announcer final : public node_actor {
     for (const auto& [name, group] : wanted_.placements)
       if (!view.placements.contains(name)) groups.push_back(name);
     for (const auto& each : cluster_->services) services.push_back(each.name);
-    const auto& own = cluster_->shared_settings;
+    const auto& own = origin_of(*cluster_).shared_settings;
     const auto text =
         with_missing_tables(with_missing_tables(view.settings.text, own, "service", services), own,
                             "singleton", groups);

@@ -24,6 +24,7 @@
 #include "actors/cluster/metadata/recovery_rules.hpp"
 #include "actors/cluster/partitions/partition_manager.hpp"
 #include "messages/text.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/node_discovered.hpp"
@@ -361,7 +362,7 @@ class view_agent final : public node_actor {
   bool accept_schemas(const cluster_view& view) {
     if (schema_state_ == schema_state::covered) return true;
     const auto next =
-        add_versions(view.schemas.get(), *versions_, cluster_->accepted_schema_change);
+        add_versions(view.schemas.get(), *versions_, origin_of(*cluster_).accepted_schema_change);
     if (!next) {
       // The next start finds the stored view, and ends with the exit code of a wrong configuration.
       if (node().access.settings && node().access.settings->start_again)
@@ -386,7 +387,7 @@ class view_agent final : public node_actor {
     const auto command = std::make_shared<pending_command>([](auto) {});
     auto body = command->message().getRoot<message::ClusterCommand>().initAddSchemas();
     body.setCatalog(data_of(encode_catalog(*versions_)));
-    body.setAcceptedChange(cluster_->accepted_schema_change);
+    body.setAcceptedChange(origin_of(*cluster_).accepted_schema_change);
     schema_announcement_ = command;
     submit(command);
   }
@@ -570,7 +571,7 @@ result<std::vector<program_schemas>> load_first_view(const node_context& node,
                                                      const program_schemas& own) {
   // List the versions that have run on this node and may not be in the view yet. If they do not fit
   // into a catalog, the oldest are dropped.
-  const auto& accepted = config.accepted_schema_change;
+  const auto& accepted = origin_of(config).accepted_schema_change;
   auto versions = load_pending_versions(*node.ports.disk);
   const bool is_pending =
       std::ranges::count(versions, own.fingerprint, &program_schemas::fingerprint) > 0;

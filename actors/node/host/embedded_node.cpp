@@ -20,6 +20,7 @@
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/host/node_runner.hpp"
 #include "actors/node/program.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
@@ -281,7 +282,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     if (config->find_node(options_.name) == nullptr)
       return failure{errc::invalid_config, unknown_node_message(*config, options_.name)};
     validate_entities(application_, *config);
-    config->accepted_schema_change = options_.accepted_schema_change;
+    edit_origin(*config).accepted_schema_change = options_.accepted_schema_change;
 
     // Add the host actor, which carries the program's calls, to the program's own actors.
     std::vector<reported_service> services;

@@ -1,6 +1,7 @@
 #include "actors/node/host/name_waiter.hpp"
 
 #include "actors/admin/http/admin_responses.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/live/net/io_loop.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
@@ -13,7 +14,8 @@ namespace understudy {
 result<std::unique_ptr<http_server>> bind_http_ports(const cluster_config& config,
                                                      const node_config& node) {
   // With shared settings, the server follows `http_hosts` by itself.
-  auto names = config.shared_settings.empty() ? config.http_hosts : std::vector<std::string>{};
+  auto names =
+      origin_of(config).shared_settings.empty() ? config.http_hosts : std::vector<std::string>{};
   names.push_back(node.address.host);
 
   // One server handles both ports. Without `admin`, it binds only `http`.

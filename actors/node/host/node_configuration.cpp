@@ -16,6 +16,7 @@
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/frontend.hpp"
 #include "actors/node/program.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
@@ -85,7 +86,7 @@ status read_file_users(cluster_config& config, const std::string& path) {
                    text.error().text + "; create the users file with `users add --file`"};
   auto users = user_table::parse(*text, path);
   if (!users) return users.error();
-  config.file_users = users->to_toml();
+  edit_origin(config).file_users = users->to_toml();
   return done{};
 }
 
@@ -151,7 +152,7 @@ result<cluster_config> merge_with_file(const cluster_view& view,
 
   // The settings are those of the view, but the nodes and the path of the users are the file's.
   merged->nodes = std::move(listed.nodes);
-  merged->is_received = false;
+  edit_origin(*merged).is_received = false;
   if (!merged->users.empty() && !listed.users.empty()) merged->users = listed.users;
   // The view has the users, so an unreadable file is no error.
   (void)read_file_users(*merged, listed.users);
@@ -278,7 +279,7 @@ result<cluster_config> configure_from_file(const std::string& file, const config
                        : received_config(*newest, members.front(), schema);
   if (config && !listed)
     warn("warning: " + listed.error().text + "; the node uses the cluster's settings");
-  if (config) config->has_stored_settings = is_stored;
+  if (config) edit_origin(*config).has_stored_view = is_stored;
   return config;
 }
 

@@ -43,7 +43,7 @@ struct run_options {
   unsigned processes = 1;  ///< The number of node processes that share the node's memory limit.
   int process = -1;        ///< The index of this process among `processes`, or -1 in the launcher.
   unsigned stop_wait_seconds = 0;           ///< See node_owner::stop_wait().
-  std::string accepted_schema_change = {};  ///< See cluster_config::accepted_schema_change.
+  std::string accepted_schema_change = {};  ///< The option `--accept-schema-change`.
   std::optional<embedding_options> embedding = {};
   /// With `--apply-settings`: the shared settings of the file, or the reason why it is invalid.
   std::optional<result<std::string>> file_to_apply = {};

@@ -57,12 +57,7 @@ bool is_supported(const replication_option& replication, const failover_option& 
   if (!replication.replication) return failover.failover == failover_pattern::active_active;
 
   const bool is_active_passive = failover.failover == failover_pattern::active_passive;
-  if (replication.clients_coordinate && is_active_passive) return false;
-
-  const auto& unsupported = traits_of(*replication.replication).rejected_keys;
-  return std::ranges::none_of(unsupported, [&](const auto& each) {
-    return each.key == "failover" && each.value == failover.name;
-  });
+  return !(replication.clients_coordinate && is_active_passive);
 }
 
 std::vector<combination> all_combinations() {

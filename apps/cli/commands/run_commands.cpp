@@ -9,7 +9,8 @@
 #include "apps/cli/launcher/launcher.hpp"
 #include "apps/cli/launcher/node_processes.hpp"
 #include "apps/cli/launcher/process_owner.hpp"
-#include "runtime/config_file/node_keys.hpp"
+#include "runtime/config_file/config_origin.hpp"
+#include "runtime/config_file/setting_table.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/live/output/line_output.hpp"
@@ -27,7 +28,7 @@ namespace {
 /// Returns the keys of `[[node]]` that `run --join` takes as options, in the order of `--help`.
 std::vector<node_key> keys_with_options() {
   std::vector<node_key> keys;
-  for (const auto& key : node_key_table)
+  for (const auto& key : node_keys())
     if (key.help_position > 0) keys.push_back(key);
   std::ranges::stable_sort(keys, {}, &node_key::help_position);
   return keys;
@@ -47,7 +48,7 @@ void add_join_options(CLI::App* run, join_options& options, const app& applicati
   };
   const auto language = config_language_of(application);
   for (const auto& key : keys_with_options()) {
-    add_key(std::string{key.name}, std::string{key.help});
+    add_key(key.name, key.help);
     // The program's own addresses follow the admin address.
     if (key.name != "admin") continue;
     for (const auto& frontend : language.frontend_keys)
@@ -91,7 +92,7 @@ void hold_signals() {
 /// Checks `config` against the program, and adds the choices of the command line.
 void complete_config(cluster_config& config, const app& application, const run_options& options) {
   validate_entities(application, config);
-  config.accepted_schema_change = options.accepted_schema_change;
+  edit_origin(config).accepted_schema_change = options.accepted_schema_change;
 }
 
 /// Replaces the process with a new start of the program. Returns only after an error.
@@ -145,7 +146,7 @@ class run_subcommand final : public cli_command {
         return usage_error("--apply-settings needs a file; pass --config");
       // The check runs first, because the last call of app::read_config counts.
       const auto file = load_command_file(context(), file_purpose::settings);
-      options_.file_to_apply = file ? result<std::string>{(*file).file_settings} : file.error();
+      options_.file_to_apply = file ? result<std::string>{(*file).file_settings()} : file.error();
     }
 
     if (options_.processes > 1 && options_.process != 0) return run_in_processes();

@@ -5,6 +5,7 @@
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/launcher/child_process.hpp"
 #include "apps/cli/launcher/service_notifier.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/backoff.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/live/net/io_loop.hpp"
@@ -38,8 +39,8 @@ std::vector<std::string> arguments_of(const cluster_config& config, const node_c
                                      "--node",          node.name,
                                      "--log-format",    log.json ? "json" : "text",
                                      "--log-level",     name_of(log.level)};
-  if (!config.accepted_schema_change.empty())
-    arguments.push_back("--accept-schema-change=" + config.accepted_schema_change);
+  if (!origin_of(config).accepted_schema_change.empty())
+    arguments.push_back("--accept-schema-change=" + origin_of(config).accepted_schema_change);
   return arguments;
 }
 

@@ -10,8 +10,6 @@
 
 namespace understudy {
 
-class toml_reader;
-
 /// The failover settings of an active-passive group.
 struct group_config {
   /// Selects how the active node is chosen. If true (`safety = "lease"`), the active node needs a
@@ -33,10 +31,5 @@ struct group_config {
 /// `timings.heartbeat_timeout`, and a lease lasts `lease_heartbeats` intervals. No default depends
 /// on the number of nodes, because nodes that join later must arrive at the same settings.
 group_config default_group(const timing& timings, unsigned lease_heartbeats);
-
-/// Overrides the defaults in `out` with the keys `safety`, `heartbeat_ms`, `missed_heartbeats`,
-/// `lease_ms` and `drift_ppm` of the table `from`.
-/// @throws config_error if a value is invalid.
-void read_group(const toml_reader& from, group_config& out);
 
 }  // namespace understudy

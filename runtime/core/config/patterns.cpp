@@ -9,52 +9,6 @@ namespace understudy {
 
 namespace {
 
-using rejected_key = pattern_traits::rejected_key;
-
-constexpr std::string_view needs_leader_follower =
-    "needs replication = \"leader-follower\"; remove this key";
-
-constexpr std::string_view needs_multi_writer =
-    "conflicts arise only with replication = \"leader-leader\" or \"leaderless\"; remove this key";
-
-constexpr std::string_view leaders_store_everything =
-    "does not apply to replication = \"leader-leader\", where every node stores all partitions; "
-    "remove this key";
-
-constexpr std::string_view coordinator_needs_leaderless =
-    "needs replication = \"leaderless\"; remove this key";
-
-constexpr rejected_key leader_follower_rejects[]{
-    {"coordinator", "", coordinator_needs_leaderless},
-    {"conflicts", "", needs_multi_writer},
-    {"reads", "local",
-     "with replication = \"leader-follower\" each request selects its own read policy; remove this "
-     "key"}};
-
-constexpr std::string_view only_local_reads =
-    "replication = \"leader-leader\" supports only \"local\" reads, because another leader may "
-    "have a newer write that is not replicated yet; use \"leader-follower\", or remove this key";
-
-constexpr rejected_key leader_leader_rejects[]{
-    {"replicas", "", leaders_store_everything},
-    {"coordinator", "", coordinator_needs_leaderless},
-    {"reads", "linearizable", only_local_reads},
-    {"reads", "quorum", only_local_reads},
-    {"in_sync_lag_ms", "", "\"all\" waits for every reachable leader; remove this key"},
-    {"read_lease", "", needs_leader_follower},
-    {"clock_drift_ppm", "", needs_leader_follower},
-    {"witnesses", "", "replication = \"leader-leader\" has no elections; remove this key"},
-    {"state", "rocksdb",
-     "\"rocksdb\" is not available with replication = \"leader-leader\"; use \"memory\""}};
-
-constexpr rejected_key leaderless_rejects[]{
-    {"in_sync_lag_ms", "", "\"all\" waits for every replica; remove this key"},
-    {"read_lease", "", needs_leader_follower},
-    {"clock_drift_ppm", "", needs_leader_follower},
-    {"witnesses", "", "replication = \"leaderless\" has no elections; remove this key"},
-    {"state", "rocksdb",
-     "\"rocksdb\" is not available with replication = \"leaderless\"; use \"memory\""}};
-
 constexpr pattern_labels leader_follower_labels{"follower", "leads", ""};
 
 constexpr pattern_labels leader_leader_labels{
@@ -68,7 +22,6 @@ constexpr std::array<pattern_traits, 3> patterns{{
     {.pattern = replication_pattern::leader_follower,
      .name = "leader-follower",
      .acknowledge = acknowledgement::quorum,
-     .rejected_keys = leader_follower_rejects,
      .directory_suffix = "",
      .labels = leader_follower_labels,
      .moves = move_protocol::consensus,
@@ -76,7 +29,6 @@ constexpr std::array<pattern_traits, 3> patterns{{
     {.pattern = replication_pattern::leader_leader,
      .name = "leader-leader",
      .acknowledge = acknowledgement::async,
-     .rejected_keys = leader_leader_rejects,
      .directory_suffix = "/leaders",
      .labels = leader_leader_labels,
      .moves = move_protocol::merge,
@@ -84,7 +36,6 @@ constexpr std::array<pattern_traits, 3> patterns{{
     {.pattern = replication_pattern::leaderless,
      .name = "leaderless",
      .acknowledge = acknowledgement::quorum,
-     .rejected_keys = leaderless_rejects,
      .directory_suffix = "/replicas",
      .labels = leaderless_labels,
      .moves = move_protocol::merge,

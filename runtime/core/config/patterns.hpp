@@ -1,6 +1,6 @@
 #pragma once
 /// The table of replication patterns, the ways in which a service can be replicated. For each
-/// pattern, the table holds the configuration rules, the name of the data directory and the terms
+/// pattern, the table holds the traits, the name of the data directory and the terms
 /// for command output. actors/cluster/partitions/replica_factory.cpp starts the replicas.
 
 #include <understudy/error.hpp>
@@ -46,26 +46,12 @@ struct pattern_labels {
 /// The properties of one replication pattern. Code outside actors/replication/ asks for one of
 /// these traits and never for a pattern, so that a new pattern only has to fill in its row.
 struct pattern_traits {
-  /// A key of `[service.NAME]`, or one value of such a key, that is an error with this pattern.
-  struct rejected_key {
-    /// The name of the configuration key that the replication pattern rejects.
-    std::string_view key;
-    /// The value of `key` that is a configuration error. If empty, every value of `key` is an
-    /// error.
-    std::string_view value;
-    /// The error message for a configuration that uses the rejected key, including how to fix the
-    /// error.
-    std::string_view reason;
-  };
-
   /// The replication pattern whose properties this struct holds.
   replication_pattern pattern;
   /// The value of the key `replication` that selects the pattern.
   std::string_view name;
   /// The default for how many replicas must have a write before the client gets a reply.
   acknowledgement acknowledge;
-  /// The configuration keys and values that are errors for a service with this replication pattern.
-  std::span<const rejected_key> rejected_keys;
   /// The suffix that is appended to the service name to form the service's directory. Each pattern
   /// has a different suffix, so no pattern opens the files of another pattern.
   std::string_view directory_suffix;

@@ -26,8 +26,4 @@ struct singleton_config : group_config {
 /// See default_group().
 singleton_config default_singleton(std::string name, const timing& timings);
 
-/// Returns the default settings of the singleton `name`, overridden by the table `from`.
-/// @throws config_error if a key is unknown or a value is invalid.
-singleton_config read_singleton(std::string name, const toml_reader& from, const timing& timings);
-
 }  // namespace understudy

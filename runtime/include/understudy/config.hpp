@@ -19,6 +19,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -189,6 +190,10 @@ struct tracing_config {
   std::optional<double> sample = {};
 };
 
+namespace detail {
+struct config_origin;
+}
+
 /// The complete, validated contents of a configuration file.
 struct cluster_config {
   std::string file;  ///< The path of the configuration file, for error messages.
@@ -227,26 +232,16 @@ struct cluster_config {
   move_config moves = {};
   /// The collector and the sampling of traces.
   tracing_config tracing = {};
-  /// All settings above apart from the nodes, as TOML text.
-  std::string shared_settings = {};
-  /// The shared settings in the local node's own file, which may differ from `shared_settings`.
-  /// Empty if the node has no file.
-  std::string file_settings = {};
-  /// The users in the file `users`, as TOML text. Empty if the file has not been read.
-  std::string file_users = {};
-  /// True if `shared_settings` come from a cluster view that the local node has stored.
-  bool has_stored_settings = false;
-  /// True if the other nodes come from the cluster view instead of a file. The local node is then
-  /// the first of `nodes`, and the others have only their names, addresses and frontends.
-  bool is_received = false;
-  /// Further addresses at which the local node looks for the cluster (the option `--join`).
-  std::vector<endpoint> seeds = {};
-  /// The id of an incompatible change of stored types with which the local node may start (the
-  /// option `--accept-schema-change`), or empty.
-  std::string accepted_schema_change = {};
-  /// Why the local node has started with `file_settings` instead of the cluster's, or empty.
-  std::string stored_settings_error = {};
+  /// @internal Where the configuration comes from. May be null.
+  std::shared_ptr<const detail::config_origin> origin = {};
 
+  /// Returns true if the settings and the other nodes come from a running cluster instead of a
+  /// file. The local node is then the first of `nodes`, and the others have only their names,
+  /// addresses and frontends.
+  bool is_received() const;
+  /// Returns the tables of the local node's own file apart from `[[node]]`, as TOML text. They may
+  /// differ from the settings that are in effect. Empty if the node has no file.
+  const std::string& file_settings() const;
   /// Returns true if the nodes use TLS. Either all nodes have the key `tls`, or no node has.
   bool uses_tls() const { return !nodes.empty() && !nodes.front().tls.empty(); }
   /// Returns the node named `node`, or null if there is no such node.

@@ -1,5 +1,6 @@
 #include "runtime/node/cluster/distrusted_addresses.hpp"
 
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/node/cluster/cluster_identity.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
@@ -37,10 +38,10 @@ distrusted_addresses::distrusted_addresses(disk& storage, const cluster_config& 
   for (const auto& each : cluster.nodes)
     if (each.name == self)
       own_address_ = to_string(each.address);
-    else if (!cluster.is_received)  // The nodes of a received configuration come from the view.
+    else if (!cluster.is_received())  // The nodes of a received configuration come from the view.
       listed_[node_id_of(each.name)] = to_string(each.address);
-  for (const auto& each : cluster.seeds) seeds_.insert(to_string(each));
-  is_sole_founder_ = !cluster.is_received && listed_.empty() && !is_copied_directory(storage);
+  for (const auto& each : origin_of(cluster).seeds) seeds_.insert(to_string(each));
+  is_sole_founder_ = !cluster.is_received() && listed_.empty() && !is_copied_directory(storage);
 }
 
 /// Returns true if the node's own configuration confirms that it belongs to the cluster of `view`.

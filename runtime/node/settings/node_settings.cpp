@@ -1,5 +1,6 @@
 #include "runtime/node/settings/node_settings.hpp"
 
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 
 #include <algorithm>
@@ -33,13 +34,14 @@ node_settings::node_settings(cluster_config started, understudy::repair repair,
       log_(std::move(log)),
       snapshot_rate_(started_.log.snapshot_rate),
       move_rate_(started_.moves.bytes_per_second),
-      current_(
-          std::make_shared<const snapshot>(snapshot{{started_.shared_settings}, {}, started_})) {
+      current_(std::make_shared<const snapshot>(
+          snapshot{{origin_of(started_).shared_settings}, {}, started_})) {
   // Until the node has a view, its own users file decides who may run `init`. That file may be old,
   // but the node serves no data meanwhile, and follow() cancels the requests whose rights have
   // ended. A node with a stored view ignores the file's users, and waits for the cluster's.
-  auto own = user_table::parse(started_.file_users, started_.users, anonymous_role_of(started_));
-  if (own && (started_.users.empty() || !started_.has_stored_settings))
+  auto own = user_table::parse(origin_of(started_).file_users, started_.users,
+                               anonymous_role_of(started_));
+  if (own && (started_.users.empty() || !origin_of(started_).has_stored_view))
     users_->replace(std::move(*own));
   else
     users_->await_cluster(anonymous_role_of(started_));
@@ -80,10 +82,10 @@ void node_settings::follow(const cluster_view& view) {
 /// the node runs.
 void node_settings::adopt_settings(snapshot& next) {
   // The cluster may not have committed a service yet that this node is the first to run.
-  const auto text = with_removed_services(next.settings.text, started_.shared_settings);
+  const auto text = with_removed_services(next.settings.text, origin_of(started_).shared_settings);
 
   // Only a key that this node uses, and cannot follow while it runs, calls for a restart.
-  auto differences = compare_settings(started_.shared_settings, text);
+  auto differences = compare_settings(origin_of(started_).shared_settings, text);
   std::erase_if(differences, [this](const settings_difference& each) {
     return each.is_live() || !is_used_by(started_, each.key);
   });
@@ -102,7 +104,7 @@ void node_settings::adopt_settings(snapshot& next) {
   // The node cannot wait for the operator's restart if it has guessed the settings from its file,
   // or if its replicas have the wrong files.
   const bool has_guessed_wrong =
-      !has_followed_ && !started_.has_stored_settings && !differences.empty();
+      !has_followed_ && !origin_of(started_).has_stored_view && !differences.empty();
   const bool has_wrong_files = std::ranges::any_of(
       started_.services,
       [&next](const service_config& each) { return needs_new_files(each, next.parsed); });

@@ -7,8 +7,9 @@
 #include "runtime/node/settings/received_config.hpp"
 
 #include "runtime/config_file/common_tables.hpp"
-#include "runtime/config_file/node_keys.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/node_validator.hpp"
+#include "runtime/config_file/setting_table.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
@@ -31,8 +32,9 @@ toml::table own_node_table(const own_settings& own) {
   for (const auto& [key, text] : own.keys) {
     std::int64_t number = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    const auto* row = find_setting("node." + key);
     const bool takes_number =
-        key == "weight" || key == "priority" || key == "memory_max" || key.ends_with("threads");
+        row != nullptr && (row->type == setting_type::integer || row->type == setting_type::size);
     const bool is_number = error == std::errc{} && *end == '\0';
     if (takes_number && is_number)
       table.insert_or_assign(key, number);
@@ -159,10 +161,11 @@ static result<cluster_config> config_with_settings(const std::string& settings,
     const toml_reader root{table, "", received_file};
     auto config = read_received_file(root, received_file, any_table, other_nodes_of(view, own));
     if (!own.file.empty()) config.file = own.file;
-    config.shared_settings = settings;
-    config.file_settings = own.file_settings;
-    config.has_stored_settings = true;
-    config.seeds = own.seeds;
+    edit_origin(config) = {.shared_settings = settings,
+                           .file_settings = own.file_settings,
+                           .has_stored_view = true,
+                           .is_received = true,
+                           .seeds = own.seeds};
     config.nodes.front().is_witness = own.is_witness;
 
     // The program reads its own tables and makes its own checks last.
@@ -197,7 +200,7 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
   const file_facts facts{hash_settings(own.file_settings), known != nullptr ? known->file_hash : 0};
   if (const auto allowed = check_start_with_file(stored, file, facts.has_changed()); !allowed)
     return failure{config.error().code, config.error().text + "; " + allowed.error().text};
-  fallback->stored_settings_error = config.error().text;
+  edit_origin(*fallback).stored_settings_error = config.error().text;
   return fallback;
 }
 

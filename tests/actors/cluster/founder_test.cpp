@@ -3,6 +3,7 @@
 
 #include "actors/cluster/metadata/founder.hpp"
 #include "actors/node/program.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "tests/support/record_counter.hpp"
 #include "tests/support/soak.hpp"
@@ -56,8 +57,8 @@ void restart_with_file(simulated_cluster& cluster, const std::string& node,
                        const std::string& further_settings = {}, const std::string& users = {}) {
   auto config = simulated_config("counter");
   config.auto_init = auto_init;
-  config.shared_settings += further_settings;
-  config.file_users = users;
+  edit_origin(config).shared_settings += further_settings;
+  edit_origin(config).file_users = users;
   const auto program =
       make_program({.name = "counter", .services = {record_counter_service()}}, config);
   cluster.node(node).set_next_program(

@@ -4,6 +4,7 @@
 #include "actors/cluster/metadata/join_rules.hpp"
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "messages/text.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/toml_reader.hpp"
 #include "runtime/core/users/user_table.hpp"
@@ -433,7 +434,7 @@ struct ReceivedConfig : testing::Test {
       data = "private")",
                                    "test.toml", schema);
     ASSERT_TRUE(file) << file.error().text;
-    view.settings.text = (*file).shared_settings;
+    view.settings.text = origin_of(*file).shared_settings;
   }
 };
 
@@ -446,7 +447,7 @@ TEST_F(ReceivedConfig, HasTheSharedSettingsWithVariablesExpandedOnce) {
   EXPECT_EQ(config->timing.phi_threshold, 7.5);
   EXPECT_EQ(config->services.at(0).partitions, 4u);
   EXPECT_EQ(config->nodes.at(0).name, "d");
-  EXPECT_EQ(config->shared_settings, view.settings.text);
+  EXPECT_EQ(origin_of(*config).shared_settings, view.settings.text);
 }
 
 TEST_F(ReceivedConfig, RejectsAnotherProgram) {
@@ -495,8 +496,8 @@ TEST_F(ReceivedConfig, FallsBackToAFileThatTheNodeApplies) {
   program.falls_back_to_file = true;
   auto config = received_config(view, with_file, program);
   ASSERT_TRUE(config) << config.error().text;
-  EXPECT_THAT(config->shared_settings, HasSubstr("limit = 2"));
-  EXPECT_THAT(config->stored_settings_error, HasSubstr("key_of_another_version"));
+  EXPECT_THAT(origin_of(*config).shared_settings, HasSubstr("limit = 2"));
+  EXPECT_THAT(origin_of(*config).stored_settings_error, HasSubstr("key_of_another_version"));
 }
 
 TEST(FileRules, CommitOnlyAChangeOfTheNodesFile) {
@@ -528,7 +529,7 @@ TEST_F(ReceivedConfig, IgnoresTheRemovedKeyExistingOnlyInStoredSettings) {
   EXPECT_THAT(parse_config(view.settings.text + node, "x", schema).error().text,
               HasSubstr("auto_init = false"));
   const auto file = parse_config(head + "auto_init = false\n" + node, "x", schema);
-  EXPECT_TRUE(compare_settings(view.settings.text, (*file).shared_settings).empty());
+  EXPECT_TRUE(compare_settings(view.settings.text, origin_of(*file).shared_settings).empty());
 }
 
 TEST_F(ReceivedConfig, FollowsRatesAtOnceAndNamesTheOtherKeys) {

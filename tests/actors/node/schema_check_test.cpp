@@ -2,6 +2,7 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/program.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
 #include "tests/actors/node/versioned_bank.hpp"
@@ -346,7 +347,7 @@ class SchemaCheck : public testing::Test {
 
   void start(const std::string& node, const us::app& program, const std::string& accepted = "") {
     auto config = us::simulated_config("shop");
-    config.accepted_schema_change = accepted;
+    us::edit_origin(config).accepted_schema_change = accepted;
     cluster_.node(node).set_next_program(us::make_program(program, config));
     cluster_.node(node).upgrade();
     cluster_.node(node).restart();

@@ -2,6 +2,7 @@
 // profiles.
 #include <understudy/config.hpp>
 
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 
 #include <gtest/gtest.h>
@@ -84,7 +85,9 @@ TEST(Config, DefaultsToTheLocalProfileOnlyOnLoopback) {
         "x.toml", kv_schema);
     ASSERT_TRUE(config) << config.error().text;
     EXPECT_EQ(config->timing.heartbeat, understudy::timing::profile(profile)->heartbeat);
-    EXPECT_EQ(understudy::parse_shared_settings(config->shared_settings)->profile, profile);
+    EXPECT_EQ(
+        understudy::parse_shared_settings(understudy::origin_of(*config).shared_settings)->profile,
+        profile);
     EXPECT_EQ(config->auto_init, config->profile == "local");
   }
 }

@@ -1,5 +1,6 @@
 // Tests the ownership rules of a node's data directory on real files: the manifest, the lock,
 // and the detection of deleted directories.
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/cluster/distrusted_addresses.hpp"
 #include "tests/support/temporary_directory.hpp"
@@ -107,7 +108,7 @@ TEST_F(DataDirectory, DistrustsAnAddressUntilThePeerThereHasConnected) {
   auto& moved = file.nodes.emplace_back();
   moved.name = "a";
   moved.address = {"new", 1};
-  file.is_received = true;
+  edit_origin(file).is_received = true;
   cluster_view view;
   for (const std::string name : {"a", "b", "c"})
     view.nodes.push_back({.id = node_id_of(name), .name = name, .address = name + ":1"});

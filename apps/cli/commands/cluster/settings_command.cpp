@@ -37,7 +37,7 @@ int run_settings_command(const settings_options& options, const cluster_config& 
     print_document(*current);
     return exit_ok;
   }
-  const auto next = with_removed_services(file.file_settings, *current);
+  const auto next = with_removed_services(file.file_settings(), *current);
   const auto differences = compare_settings(*current, next);
   auto checked = check_settings_change(*current, next);
   for (const auto& each : differences)

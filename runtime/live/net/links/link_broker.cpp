@@ -14,6 +14,7 @@
 #include "runtime/live/net/links/link_broker.hpp"
 
 #include "runtime/caf/systems.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -59,7 +60,7 @@ link_broker::link_broker(caf::actor_config& config, std::shared_ptr<link_setup> 
       setup_(std::move(setup)),
       directory_(setup_->cluster, node_->id, node_->observed->distrusted),
       joins_(std::in_place, node_, *setup_->io, setup_->dialing),
-      seeds_(setup_->cluster.seeds, setup_->address, *setup_->io, setup_->dialing),
+      seeds_(origin_of(setup_->cluster).seeds, setup_->address, *setup_->io, setup_->dialing),
       admission_(std::in_place, node_, directory_),
       handshake_memory_(node_.get(), memory_use::peer_handshakes) {
   limits_.bytes_max = setup_->cluster.link.max_frame;

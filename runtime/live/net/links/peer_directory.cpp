@@ -19,7 +19,7 @@ peer_directory::peer_directory(const cluster_config& cluster, node_id self,
       view_(std::make_shared<const cluster_view>()) {
   // A joined node has received its configuration from the cluster. The nodes in it only repeat an
   // earlier view, so they do not count as addresses from the operator's file.
-  if (cluster.is_received) return;
+  if (cluster.is_received()) return;
   for (const auto& each : cluster.nodes) configured_[each.name] = each;
 }
 

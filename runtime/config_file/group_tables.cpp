@@ -1,10 +1,9 @@
-#include "runtime/core/config/address_config.hpp"
+#include "runtime/config_file/group_tables.hpp"
 
-#include <understudy/config.hpp>
-
-#include "runtime/core/config/toml_reader.hpp"
+#include "runtime/config_file/setting_table.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace understudy {
 
@@ -12,6 +11,16 @@ namespace {
 
 /// The default lease duration in heartbeat intervals, which is about the duration of an election.
 constexpr unsigned address_lease_heartbeats = 5;
+
+/// Overrides the defaults in `out` with the keys that all groups have.
+void read_group_keys(const toml_reader& from, group_config& out) {
+  read_keys(from, group_keys(), out);
+  // The default lease follows the heartbeat interval, which the table may just have changed.
+  if (!from.has("lease_ms")) out.lease_duration = out.heartbeat * out.lease_heartbeats;
+  if (out.lease_duration < 3 * out.heartbeat)
+    from.fail("lease_ms",
+              "must be at least three times heartbeat_ms, so that two renewals may fail");
+}
 
 }  // namespace
 
@@ -40,8 +49,9 @@ std::chrono::milliseconds read_startup_listen(const toml_reader& from, bool appl
                 "has no effect here, because a starting node needs the lease; remove this key");
     return {};
   }
-  return std::chrono::milliseconds{
-      from.integer_or("startup_listen_ms", 0, hour_ms, address_config{}.startup_listen.count())};
+  address_config config;
+  read_keys(from, address_keys(), config);
+  return config.startup_listen;
 }
 
 void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix>& addresses,
@@ -68,12 +78,19 @@ void check_not_node_address(const toml_reader& from, const std::vector<ip_prefix
 address_config read_address_group(const toml_reader& from, const timing& timings) {
   // Read the shared keys first, because `safety` decides whether a starting node must listen.
   address_config config{default_group(timings, address_lease_heartbeats), read_addresses(from)};
-  read_group(from, config);
+  read_group_keys(from, config);
   config.startup_listen = read_startup_listen(from, !config.uses_lease);
-  config.kernel_lifetime_s = static_cast<unsigned>(
-      from.integer_or("kernel_lifetime_s", 0, 3600, config.kernel_lifetime_s));
-  config.announce_interval = std::chrono::seconds{
-      from.integer_or("announce_every_s", 1, 86'400, config.announce_interval.count())};
+  read_keys(from, address_keys(), config);
+  return config;
+}
+
+singleton_config read_singleton(std::string name, const toml_reader& from, const timing& timings) {
+  auto known = key_names(group_keys());
+  for (const auto& each : singleton_keys()) known.push_back(each.name);
+  from.allow_only(known);
+  auto config = default_singleton(std::move(name), timings);
+  read_group_keys(from, config);
+  read_keys(from, singleton_keys(), config);
   return config;
 }
 

@@ -1,0 +1,47 @@
+#pragma once
+/// What a starting process knows about the origin of its configuration. A cluster_config carries
+/// this along, but hides it from programs, because it is no setting.
+
+#include <understudy/config.hpp>
+
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace understudy {
+
+struct detail::config_origin {
+  /// All settings of the configuration apart from the nodes, as TOML text. Empty if the
+  /// configuration was not read from a file or a view.
+  std::string shared_settings = {};
+  std::string file_settings = {};  ///< See cluster_config::file_settings().
+  /// The users in the file `users`, as TOML text. Empty if the file has not been read.
+  std::string file_users = {};
+  /// True if the local node has started with a cluster view on its disk.
+  bool has_stored_view = false;
+  bool is_received = false;  ///< See cluster_config::is_received().
+  /// Further addresses at which the local node looks for the cluster (the option `--join`).
+  std::vector<endpoint> seeds = {};
+  /// The id of an incompatible change of stored types with which the local node may start (the
+  /// option `--accept-schema-change`), or empty.
+  std::string accepted_schema_change = {};
+  /// Why the local node has started with the settings of its file instead of the cluster's, or
+  /// empty.
+  std::string stored_settings_error = {};
+};
+
+/// Returns an empty origin for a configuration that a program has filled in.
+inline const detail::config_origin& origin_of(const cluster_config& config) {
+  static const auto& none = *new detail::config_origin{};
+  return config.origin ? *config.origin : none;
+}
+
+/// Returns the origin of `config` for a change that no copy of `config` sees. The reference is
+/// valid until the next call.
+inline detail::config_origin& edit_origin(cluster_config& config) {
+  const auto own = std::make_shared<detail::config_origin>(origin_of(config));
+  config.origin = own;
+  return *own;
+}
+
+}  // namespace understudy

@@ -41,6 +41,7 @@
 #include "actors/node/data_directory_monitor.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/frontend.hpp"
+#include "actors/node/settings_agent.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
@@ -187,6 +188,12 @@ std::vector<child_spec> listener_children(const node_ptr& node, const node_plan&
   return children;
 }
 
+std::vector<std::string> each_node_actor_names(const app& application) {
+  std::vector<std::string> names;
+  for (const auto& each : each_node_services(application)) names.push_back(each.name());
+  return names;
+}
+
 child_spec dashboard_child(const node_ptr& node, const plan_ptr& plan) {
   dashboard_settings settings{layout_of(*plan->config), plan->config->uses_tls()};
   settings.add_status = status_extension_of(plan->application);
@@ -242,6 +249,10 @@ supervisor_spec serving_spec(const node_ptr& node, const plan_ptr& plan) {
   spec.children.push_back(
       {.name = "node announcer",
        .start = start_with(metadata::spawn_node_announcer, node, plan->complete_config)});
+  if (node->access.settings)
+    spec.children.push_back(
+        {.name = "settings agent",
+         .start = start_with(spawn_settings_agent, node, each_node_actor_names(application))});
   return spec;
 }
 

@@ -10,6 +10,8 @@
 
 namespace understudy {
 
+struct start_plan;
+
 struct detail::config_origin {
   /// All settings of the configuration apart from the nodes, as TOML text. Empty if the
   /// configuration was not read from a file or a view.
@@ -17,17 +19,14 @@ struct detail::config_origin {
   std::string file_settings = {};  ///< See cluster_config::file_settings().
   /// The users in the file `users`, as TOML text. Empty if the file has not been read.
   std::string file_users = {};
-  /// True if the local node has started with a cluster view on its disk.
-  bool has_stored_view = false;
   bool is_received = false;  ///< See cluster_config::is_received().
   /// Further addresses at which the local node looks for the cluster (the option `--join`).
   std::vector<endpoint> seeds = {};
   /// The id of an incompatible change of stored types with which the local node may start (the
   /// option `--accept-schema-change`), or empty.
   std::string accepted_schema_change = {};
-  /// Why the local node has started with the settings of its file instead of the cluster's, or
-  /// empty.
-  std::string stored_settings_error = {};
+  /// How a starting node has chosen its settings. Null in a command.
+  std::shared_ptr<const start_plan> plan = {};
 };
 
 /// Returns an empty origin for a configuration that a program has filled in.

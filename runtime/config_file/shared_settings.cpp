@@ -160,6 +160,16 @@ result<cluster_config> parse_shared_settings(const std::string& text) {
   return parse_settings_as(text, schema_of_tables(text));
 }
 
+result<cluster_config> parse_access_settings(const std::string& text) {
+  const auto table = parse_or_empty(text);
+  toml::table access{{"name", "stand-in"}};
+  for (const auto& each : cluster_keys())
+    if (const auto* value = table["cluster"][each.name].node();
+        value != nullptr && each.effect == takes_effect::at_once)
+      access.insert(each.name, *value);
+  return parse_shared_settings(settings_text_of(toml::table{{"cluster", std::move(access)}}));
+}
+
 bool has_tables_besides_cluster(const std::string& text) {
   const auto table = parse_or_empty(text);
   return table.size() > (table.contains("cluster") ? 1u : 0u);

@@ -18,6 +18,9 @@ std::string shared_settings_of(const toml_reader& root);
 /// and the program's own tables are not checked. The result has one stand-in node.
 result<cluster_config> parse_shared_settings(const std::string& text);
 
+/// Like parse_shared_settings(), but reads only the keys that decide who may use the cluster.
+result<cluster_config> parse_access_settings(const std::string& text);
+
 /// Returns true if `text` has a table other than `[cluster]`.
 bool has_tables_besides_cluster(const std::string& text);
 

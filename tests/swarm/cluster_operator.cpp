@@ -65,10 +65,18 @@ bool refuses_file(deployment& cluster, const std::string& name, const std::strin
 /// Returns true if the node `name` runs with a new file that the cluster's rules refuse.
 bool has_refused_file(deployment& cluster, const std::string& name) {
   const auto node = cluster.world().node(name).context();
-  if (!node || !node->access.settings->is_file_pending) return false;
-  const auto view = cluster.view();
-  return !metadata::check_shared(
-      *view, {**node->access.settings->file_to_apply, view->settings.version}, {});
+  if (!node) return false;
+  const auto facts =
+      metadata::facts_about_file(node->access.settings->plan(), *cluster.view(), node->id);
+  return facts.age == file_age::is_new && !facts.refusal.empty();
+}
+
+/// Returns true if the node `name` has taken its other source of settings, and has since started.
+/// The operator knows that the storm has ended its previous start, and restarts it as advised.
+bool has_fallen_back(deployment& cluster, const std::string& name) {
+  const auto node = cluster.world().node(name).context();
+  return node && node->access.settings->plan().failed_start &&
+         !node->access.settings->is_recording_start;
 }
 
 /// Returns true if a node cannot leave, because `recover` has left too few others for its replicas.
@@ -440,8 +448,9 @@ std::string cluster_operator::find_outdated_node() {
       if ((table && table->log_in(user, secret_of(user))) != exists &&
           !cluster_.damage.has_lost_commits)
         return name + " lacks the last change of the user " + user;
-    if (const auto& file = node->access.settings->file_to_apply;
-        file && cluster_.view()->find(node->id)->file_hash != hash_settings(**file))
+    if (const auto& file = node->access.settings->plan().file;
+        file.is_applied &&
+        cluster_.view()->find(node->id)->file_hash != hash_settings(file.settings))
       return name + " has not applied its file";
     const auto own = *cluster_.machines.at(name).file.parse()->find_node(name);
     if (cluster_.view()->find(node->id)->weight != own.weight)
@@ -640,8 +649,10 @@ std::string cluster_operator::finish() {
     const auto node = cluster_.world().node(name).context();
     const bool is_refused = has_refused_file(cluster_, name);
     if (is_refused) host.applies_settings = false;
-    if (host.file.shared.contains("service.counter") == is_second && !is_refused &&
-        (!node || node->access.settings->current()->restart_keys.empty()))
+    const bool needs_restart = node && !node->access.settings->runs_unstored_file() &&
+                               !node->access.settings->current()->restart_keys.empty();
+    const bool has_right_version = host.file.shared.contains("service.counter") == is_second;
+    if (has_right_version && !is_refused && !needs_restart && !has_fallen_back(cluster_, name))
       continue;
     set_version(host.file, is_second);
     restart(name);

@@ -1,5 +1,6 @@
 #include "tests/swarm/deployment.hpp"
 
+#include "actors/node/components.hpp"
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/program.hpp"
 #include "actors/replication/leader_follower/group.hpp"
@@ -45,21 +46,14 @@ own_settings own_settings_of(const std::string& name, const machine& host,
   return own;
 }
 
-status check_machine(const cluster_config& config) {
-  if (config.log.retain_for != unusable_retention) return done{};
-  return failure{errc::invalid_config, "this machine cannot run with these settings"};
+bool has_retention(const cluster_config& config, int seconds) {
+  return config.log.retain_for == std::chrono::seconds{seconds};
 }
 
-/// Like node_language_of(), with the checks of a simulated machine.
-config_schema machine_language_of(const app& application, const run_options& options) {
-  auto language = node_language_of(application, options);
-  if (language.check_start)
-    language.check_start = [check_program = language.check_start](const cluster_config& config) {
-      const auto valid = check_program(config);
-      return valid ? check_machine(config) : valid;
-    };
-  return language;
-}
+class unstartable_actor final : public understudy::actor {
+ public:
+  void start() { throw std::runtime_error{"this actor cannot start with these settings"}; }
+};
 
 /// Gives a node that has no actor yet the parts that make_live_node() takes from `config`.
 void apply_config(node_context& node, const cluster_config& config) {
@@ -216,25 +210,25 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   run_options options;
   options.embedding.emplace();  // A simulated node has neither client ports nor an interface.
   options.accepted_schema_change = machines.at(node->name).accepted_schema_change;
-  if (machines.at(node->name).applies_settings) options.file_to_apply = listed.file_settings();
-  auto started =
-      is_foreign ? listed : configure(*node, listed, machine_language_of(application, options));
-  const auto valid =
-      started ? validate_data_directory(*started, *node->ports.disk) : started.error();
-  if (!valid) throw std::runtime_error{valid.error().text};
-  if (std::ranges::count(versions_, settings_text_of(*started), settings_text_of) == 0)
-    versions_.push_back(*started);
-  edit_origin(*started).accepted_schema_change = options.accepted_schema_change;
-  edit_origin(*started).file_users = origin_of(listed).file_users;
-  apply_config(*node, *started);
+  options.applies_settings = machines.at(node->name).applies_settings;
+  node_start start{application, options, /*build=*/key_hash(application.version)};
+  auto started = is_foreign ? listed : start_or_fail(*node, listed, start);
+  if (is_foreign)
+    if (const auto valid = validate_data_directory(listed, *node->ports.disk); !valid)
+      throw std::runtime_error{valid.error().text};
+  if (has_retention(started, retention_that_fails_an_actor))
+    application.actors.push_back(on_each_node<unstartable_actor>("unstartable"));
+  if (std::ranges::count(versions_, settings_text_of(started), settings_text_of) == 0)
+    versions_.push_back(started);
+  apply_config(*node, started);
   if (is_foreign) {
-    for (auto& each : started->services) each.addresses.reset();
-    return make_program(application, *started)(system, node);
+    for (auto& each : started.services) each.addresses.reset();
+    return make_program(application, started)(system, node);
   }
   for (auto& each : processes_)
     if (each.node == node->name) each.replaced_at = std::min(each.replaced_at, world_.now());
   processes_.push_back(
-      {node->name, &*std::ranges::find(versions_, settings_text_of(*started), settings_text_of)});
+      {node->name, &*std::ranges::find(versions_, settings_text_of(started), settings_text_of)});
   // Slow handlers run ahead of the simulation, and so beyond the end of their process.
   std::erase_if(outside.fencing_tokens, [&](const auto& each) {
     return each.first.second == node->name && each.first.first > world_.now();
@@ -259,7 +253,7 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
       if (own) own(event);
     };
   return make_program(
-      application, *started,
+      application, started,
       [this](const node_ptr& at, auto&) { return addresses.make_manager(at); },
       [this](replica_limits& limits) {
         if (has_tight_limits_) tighten(limits);
@@ -267,9 +261,27 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
       })(system, node);
 }
 
+/// Returns the configuration with which `node` starts, or throws as the program would.
+cluster_config deployment::start_or_fail(const node_context& node, const cluster_config& listed,
+                                         node_start& start) {
+  auto& storage = *node.ports.disk;
+  const auto config = configure(node, listed, start);
+  // A crash leaves no reason in the record of the start.
+  if (config && has_retention(*config, retention_that_crashes))
+    throw std::runtime_error{"the program has crashed with these settings"};
+
+  auto valid = config ? validate_components(*config) : config.error();
+  if (valid) valid = validate_data_directory(*config, storage);
+  if (valid && has_retention(*config, retention_that_throws))
+    valid = failure{errc::invalid_config, "the program cannot run with these settings"};
+  if (valid) return *config;
+  (void)start.record_failure(storage, valid.error().text);
+  throw std::runtime_error{valid.error().text};
+}
+
 /// Follows configure_from_file() and the command `run --join`, which need sockets.
 result<cluster_config> deployment::configure(const node_context& node, const cluster_config& listed,
-                                             const config_schema& schema) {
+                                             node_start& start) {
   const auto& host = machines.at(node.name);
   auto stored = load_view(*node.ports.disk);
   if (!stored && stored.error().code != errc::not_found) return stored.error();
@@ -285,12 +297,15 @@ result<cluster_config> deployment::configure(const node_context& node, const clu
                                      store_view(*node.ports.disk, *fetched)))) {
     known = fetched;
   }
-  if (!known) return listed;
+  if (!known) {
+    auto seed = listed;
+    start.configure_seed(seed);
+    return seed;
+  }
   const auto own = own_settings_of(node.name, host, listed);
-  if (host.joined) return received_config(*known, own, schema);
-  auto merged = merge_with_file(*known, {own}, listed, schema);
-  if (merged) edit_origin(*merged).has_stored_view = static_cast<bool>(stored);
-  return merged;
+  const bool is_stored = stored || host.joined;
+  const auto config = start.configure({*known, is_stored, own, listed, node.ports.disk.get()});
+  return config && !host.joined ? with_nodes_of_file(*config, listed) : config;
 }
 
 view_ptr deployment::view_of_a_peer(const node_context& node) {

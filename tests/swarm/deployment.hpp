@@ -6,6 +6,7 @@
 
 #include <understudy/simulated_cluster.hpp>
 
+#include "actors/node/host/node_start.hpp"
 #include "actors/testkit/cluster_invariants.hpp"
 #include "actors/testkit/elastic_operator.hpp"
 #include "actors/testkit/message_checker.hpp"
@@ -21,9 +22,11 @@
 
 namespace understudy::swarm {
 
-/// A `retain_seconds` that the cluster accepts, but with which no machine starts. It stands for a
-/// network interface that the machines lack.
-inline constexpr std::chrono::seconds unusable_retention{13};
+/// Values of `retain_seconds` that the cluster accepts, but with which the program cannot start.
+/// They stand for the values of a program's own table, such as the path of a database.
+inline constexpr int retention_that_throws = 13;
+inline constexpr int retention_that_crashes = 14;
+inline constexpr int retention_that_fails_an_actor = 15;
 
 struct machine {
   /// The tables of this file also select the version of the program.
@@ -157,8 +160,10 @@ class deployment {
   };
 
   caf::actor boot(caf::actor_system& system, const starting_node_ptr& node);
+  cluster_config start_or_fail(const node_context& node, const cluster_config& listed,
+                               node_start& start);
   result<cluster_config> configure(const node_context& node, const cluster_config& listed,
-                                   const config_schema& schema);
+                                   node_start& start);
   view_ptr view_of_a_peer(const node_context& node);
   bool survives_loss_of(const std::string& name);
   void add_checks();

@@ -262,11 +262,13 @@ bool is_rightly_unready(deployment& cluster, const std::string& name, const unre
   // The probes cover only the services of the first version.
   if (found.service == "counter" && !serves_counter(cluster)) return true;
   auto& node = cluster.world().node(name);
-  // A node with `--apply-settings` waits until the cluster has accepted its file.
-  if (const auto context = node.context(); context && context->access.settings->file_to_apply)
-    if (const auto* own = context->view()->find(context->id);
-        own && own->file_hash != hash_settings(**context->access.settings->file_to_apply))
-      return true;
+  // A node with `--apply-settings` waits until the cluster has accepted its file, and one that has
+  // fallen back to other settings stops the rollout.
+  if (const auto context = node.context()) {
+    const auto& settings = *context->access.settings;
+    if (settings.step != file_step::none || settings.is_recording_start)
+      return found.rule == readiness_rule::node_works;
+  }
   // Such a node could not replace another voter, and cannot store the end of a move either.
   if (node.disk().hanging())
     return found.rule == readiness_rule::node_works || found.rule == readiness_rule::votes_current;

@@ -15,12 +15,13 @@ class rollback_drill {
 
   std::string run(duration limit) {
     const auto bad = draw_bad_file();
-    if (!suits_all_machines(good_) || !suits_all_machines(bad) || !apply_good_file()) return {};
+    if (!suits_all_machines(good_) || !suits_all_machines(bad) || !apply_file(good_)) return {};
     for (const auto& name : shuffled_members()) replace_file(name, good_);
     if (auto problem = await_good_settings(limit); !problem.empty()) return problem;
 
-    cluster_.note("operator: rolls out a bad file");
     cluster_.stats.mark(check::rollback);
+    if (random_.bernoulli(0.25)) return regret_command(limit);
+    cluster_.note("operator: rolls out a bad file");
     // Kubernetes stops at a node that is not ready, but a script may go on.
     const bool ignores_readiness = random_.bernoulli(0.5);
     for (const auto& name : shuffled_members()) {
@@ -40,6 +41,32 @@ class rollback_drill {
  private:
   machine& host(const std::string& name) { return cluster_.machines.at(name); }
 
+  std::string draw_unusable_retention() {
+    return std::to_string(one_of<int>(
+        random_, {retention_that_throws, retention_that_crashes, retention_that_fails_an_actor}));
+  }
+
+  /// Stores a value with which no node starts, and restarts some nodes, which must come back with
+  /// their files. They then let the operator undo the change.
+  std::string regret_command(duration limit) {
+    auto bad = good_;
+    bad.shared["log"]["retain_seconds"] = draw_unusable_retention();
+    cluster_.note("operator: applies a bad value");
+    if (!apply_file(bad)) return {};
+    for (const auto& name : shuffled_members()) {
+      replace_file(name, good_);
+      disturb();
+      if (random_.bernoulli(0.3)) break;
+    }
+
+    cluster_.note("operator: applies the good file");
+    const auto apply_good_file = [this] {
+      return apply_file(good_) ? "" : "the cluster does not take the good file back";
+    };
+    if (auto problem = cluster_.await(apply_good_file, limit); !problem.empty()) return problem;
+    return await_good_settings(limit);
+  }
+
   cluster_file draw_bad_file() {
     auto bad = good_;
     switch (random_.between(0, 2)) {
@@ -53,7 +80,7 @@ class rollback_drill {
         bad.shared[bad.shared.contains("service.kv") ? "service.kv" : "service.shop"]
                   ["partitions"] = "7";
         break;
-      default: bad.shared["log"]["retain_seconds"] = std::to_string(unusable_retention.count());
+      default: bad.shared["log"]["retain_seconds"] = draw_unusable_retention();
     }
     return bad;
   }
@@ -65,9 +92,9 @@ class rollback_drill {
     });
   }
 
-  /// Undoes the commands of the storm. Returns false if the cluster refuses that.
-  bool apply_good_file() {
-    const versioned_text next{good_.parse()->file_settings(), cluster_.view()->settings.version};
+  /// Runs `settings apply`. Returns false if that fails.
+  bool apply_file(const cluster_file& file) {
+    const versioned_text next{file.parse()->file_settings(), cluster_.view()->settings.version};
     const auto fill = [&](auto command) {
       write_text(next, command.initUpdateShared().initSettings());
     };
@@ -136,10 +163,17 @@ class rollback_drill {
     if (const auto changes = compare_settings(stored.text, wanted); !changes.empty())
       return "the cluster's settings differ from the good file\n  " + changes.front().describe();
     for (const auto& name : cluster_.members()) {
-      const auto& node = cluster_.world().node(name);
+      auto& node = cluster_.world().node(name);
       if (!node.running() || node.stopping()) return name + " is down\n  " + node.exit_message();
       const auto& settings = *node.context()->access.settings;
-      if (settings.is_file_pending) return name + " has not applied the good file";
+      // A node cannot tell a `kill` during its first start with the good file from a crash. Its
+      // finding asks for a restart.
+      if (settings.step == file_step::report_refusal && settings.plan().failed_start &&
+          settings.plan().failed_start->error.empty()) {
+        node.restart();
+        return name + " has been restarted";
+      }
+      if (settings.step != file_step::none) return name + " has not applied the good file";
       if (settings.current()->settings != stored || !settings.current()->restart_keys.empty())
         return name + " runs with other settings than the good file";
     }

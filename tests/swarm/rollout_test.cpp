@@ -3,6 +3,7 @@
 #include "runtime/node/settings/node_settings.hpp"
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/probes.hpp"
+#include "tests/swarm/rollout_fixture.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -10,79 +11,11 @@
 namespace understudy::swarm {
 namespace {
 
-class Rollout : public testing::Test {
- protected:
-  void SetUp() override {
-    plan_.seed = 1;
-    plan_.file.shared = {{"cluster", {{"name", "'simulated'"}}},
-                         {"log", {{"segment_bytes", "65536"}}},
-                         {"service.kv", service_}};
-    for (const auto* each : {"a", "b", "c"}) plan_.file.add_node(each);
-    cluster_.emplace(plan_);
-    for (auto& each : cluster_->machines) each.second.applies_settings = true;
-    settle();
-  }
-
-  sim::node& node(const std::string& name) { return cluster_->world().node(name); }
-  cluster_file& file(const std::string& name) { return cluster_->machines.at(name).file; }
-  void run_for(duration length) { cluster_->world().run_for(length); }
-
-  void settle() {
-    const auto find_problem = [this] {
-      std::string reasons;
-      for (const auto* name : {"a", "b", "c"}) reasons += cluster_->console().unready_reason(name);
-      return reasons;
-    };
-    ASSERT_EQ(cluster_->await(find_problem, 60s), "");
-  }
-
-  /// Sets a key in the file of `name` that takes effect only at a start. 0 removes the key.
-  void set_retention(const std::string& name, int seconds) {
-    file(name).shared["log"]["retain_seconds"] = std::to_string(seconds);
-    if (seconds == 0) file(name).shared["log"].erase("retain_seconds");
-  }
-
-  /// Restarts `name`, and returns how often the node has started until it was ready.
-  std::uint64_t restart(const std::string& name) {
-    const auto before = node(name).start_count();
-    node(name).restart();
-    settle();
-    const auto starts = node(name).start_count();
-    run_for(3s);
-    EXPECT_EQ(node(name).start_count(), starts) << "a ready node must not restart itself";
-    return starts - before;
-  }
-
-  /// Returns how the cluster's settings differ from those of its creation.
-  std::string changes() {
-    std::string text;
-    for (const auto& each :
-         compare_settings(cluster_->config().file_settings(), cluster_->view()->settings.text))
-      text += each.key + "=" + each.after;
-    return text;
-  }
-
-  void apply_by_command(int seconds) {
-    auto edited = plan_.file;
-    edited.shared["log"]["retain_seconds"] = std::to_string(seconds);
-    ASSERT_EQ(cluster_->console().command([&](auto command) {
-      auto settings = command.initUpdateShared().initSettings();
-      settings.setText(edited.parse()->file_settings());
-      settings.setVersion(cluster_->view()->settings.version);
-    }),
-              "");
-  }
-
-  cluster_file::table service_;
-  scenario plan_;
-  std::optional<deployment> cluster_;
-};
-
 TEST_F(Rollout, CommitsANewFileOnceAndTheEarlierFileInARollback) {
   for (const int seconds : {7, 0}) {
     const std::string expected = seconds == 0 ? "" : "log.retain_seconds=7";
     set_retention("c", seconds);
-    EXPECT_EQ(restart("c"), 2u);
+    EXPECT_EQ(restart("c"), 1u);
     EXPECT_EQ(changes(), expected);
     EXPECT_EQ(restart("a"), 1u) << "with the old file";
     EXPECT_EQ(changes(), expected);
@@ -144,7 +77,9 @@ TEST_F(Rollout, OnlyRecordsTheFileOfAnEmptyNodeAndReportsAnAbandonedOne) {
   node("c").restart_empty();
   settle();
   EXPECT_EQ(changes(), "log.retain_seconds=7");
-  EXPECT_TRUE(cluster_->console().finds(finding_code::services_not_added));
+  EXPECT_THAT(cluster_->console().status(),
+              testing::HasSubstr(
+                  "the file of c differs from the cluster's settings in log.retain_seconds"));
 }
 
 TEST_F(Rollout, NeverUndoesALaterCommand) {
@@ -200,6 +135,86 @@ TEST_F(Rollout, WaitsForAMajorityAndComesToRestWithDifferentFiles) {
   EXPECT_NE(changes(), "");
   for (const auto* name : {"a", "b", "c"}) EXPECT_EQ(restart(name), 1u);
   EXPECT_EQ(cluster_->view()->settings, settled);
+}
+
+TEST_F(Rollout, KeepsOnlyOneOfTheNodesWithARefusedFileUnready) {
+  for (const auto* name : {"c", "a", "b"}) {
+    file(name).shared["service.kv"]["partitions"] = "2";
+    node(name).restart();
+    run_for(5s);
+    EXPECT_EQ(unready_nodes(), "c");
+  }
+  file("c") = plan_.file;
+  node("c").restart();
+  run_for(5s);
+  EXPECT_EQ(unready_nodes(), "b");
+}
+
+TEST_F(Rollout, NamesTheNodesWhoseFilesDifferAfterACrashHasCommittedAnOlderFile) {
+  set_retention("a", 7);
+  for (const auto* name : {"b", "c"}) {
+    set_retention(name, 8);
+    restart(name);
+  }
+  restart("a");
+  EXPECT_THAT(cluster_->console().status(),
+              testing::HasSubstr("the files of b and c differ from the cluster's settings in "
+                                 "log.retain_seconds"));
+}
+
+TEST_F(Rollout, TakesNoOtherSettingsAfterAKillDuringAPlainRestart) {
+  apply_by_command(9);
+  restart("c");
+  node("c").kill();
+  node("c").start();
+  node("c").kill();
+  restart("c");
+  EXPECT_EQ(settings_of_node("c").started().log.retain_for, 9s);
+}
+
+/// The cluster is open on loopback, and a new file closes it and opens `admin`.
+class RolloutOfUsers : public Rollout {
+ protected:
+  RolloutOfUsers() { plan_.file.shared["cluster"]["insecure"] = "true"; }
+
+  void add_users_and_open_port() {
+    file("a").shared["cluster"]["users"] = "'users.toml'";
+    file("a").nodes["a"]["admin"] = "'0.0.0.0:8000'";
+  }
+
+  bool lets_strangers_in() {
+    const auto users = node("a").context()->access.users->current();
+    return !users || users->find({})->role != user_role::none;
+  }
+};
+
+TEST_F(RolloutOfUsers, NeverServesTheNewPortUnderTheOldRules) {
+  for (const auto* name : {"a", "b", "c"}) node(name).kill();
+  add_users_and_open_port();
+  node("a").start();
+  const auto is_open = [this] { return node("a").running() && lets_strangers_in(); };
+  EXPECT_FALSE(cluster_->world().run_until(is_open, 10s)) << "without a majority";
+  EXPECT_TRUE(node("a").context()->access.users->current()->is_pending());
+
+  for (const auto* name : {"b", "c"}) node(name).start();
+  EXPECT_FALSE(cluster_->world().run_until(is_open, 10s));
+  EXPECT_TRUE(node("a").context()->access.users->current()->has_operator())
+      << cluster_->console().status();
+}
+
+TEST_F(RolloutOfUsers, KeepsTheNewPortClosedAfterTheFileHasFailed) {
+  add_users_and_open_port();
+  set_retention("a", retention_that_fails_an_actor);
+  for (const auto source :
+       {settings_source::file, settings_source::stored, settings_source::file}) {
+    node("a").restart();
+    run_for(5s);
+    EXPECT_EQ(settings_of_node("a").plan().source, source);
+    EXPECT_FALSE(lets_strangers_in());
+  }
+  file("a") = plan_.file;
+  restart("a");
+  EXPECT_TRUE(lets_strangers_in());
 }
 
 using IdleCluster = Rollout;

@@ -11,6 +11,7 @@ understudy_test_program(fragile SOURCES limits/fragile_main.cpp ../support/fault
 understudy_test_program(slow_service SOURCES limits/slow_service_main.cpp LINK understudy::app test_schemas)
 understudy_test_program(versioned_bank SOURCES upgrade/versioned_bank_main.cpp
                         LINK understudy::app test_support)
+understudy_test_program(configured SOURCES operator/configured_main.cpp LINK understudy::app test_support)
 understudy_schemas(TARGET releases_schemas FILES upgrade/releases.capnp)
 understudy_test_program(releases SOURCES upgrade/releases_main.cpp LINK understudy::app releases_schemas test_schemas)
 
@@ -47,7 +48,8 @@ if(NOT UNDERSTUDY_SANITIZE)  # The report of a sanitizer fails a test.
   understudy_test_run(poison_requests LABEL cluster COST 120 COMMAND ${limits}/poison_test.py $<TARGET_FILE:fragile>)
   understudy_test_run(faulty_code LABEL cluster COST 90 COMMAND ${limits}/faulty_code_test.py $<TARGET_FILE:fragile>)
 endif()
-understudy_test_run(undo_changes LABEL net COST 30 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/operator/undo_test.py $<TARGET_FILE:kv>)
+understudy_test_run(undo_changes LABEL net COST 30 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/operator/undo_test.py $<TARGET_FILE:kv>
+                    $<TARGET_FILE:workers>)
 understudy_test_run(auction_page LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/page_test.py $<TARGET_FILE:auction>)
 understudy_test_run(auction_ports LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/ports_test.py $<TARGET_FILE:auction>)
 understudy_test_run(auction_callers LABEL smoke COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/auction/callers_test.py $<TARGET_FILE:auction>)
@@ -62,6 +64,7 @@ understudy_test_run(flow_repair LABEL cluster
 understudy_test_run(order_traces LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/traces_test.py $<TARGET_FILE:orders>)
 understudy_test_run(release_checks LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/upgrade/releases_test.py $<TARGET_FILE:releases>)
 set(operator ${CMAKE_CURRENT_SOURCE_DIR}/operator)
+understudy_test_run(bad_values LABEL cluster COMMAND ${operator}/bad_value_test.py $<TARGET_FILE:configured>)
 understudy_test_run(operator_options LABEL cluster COMMAND ${operator}/options_test.py $<TARGET_FILE:orders> $<TARGET_FILE:guard>)
 understudy_test_run(operator_overload LABEL unit COMMAND ${operator}/overload_test.py $<TARGET_FILE:orders>)
 understudy_test_run(http_threads LABEL cluster COST 20 COMMAND ${operator}/http_threads_test.py $<TARGET_FILE:orders>)

@@ -205,7 +205,8 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   fill_services(status, view, services, node.name, per_partition);
   if (node.access.uses_tls()) fill_certificate(status.initCertificate(), node);
   const auto settings = node.access.settings ? node.access.settings->current() : nullptr;
-  if (settings && !settings->restart_keys.empty()) {
+  // A node that runs its own file on purpose would gain nothing from a restart.
+  if (settings && !settings->restart_keys.empty() && !node.access.settings->runs_unstored_file()) {
     const auto& keys = settings->restart_keys;
     write_names(keys, status.initRestartKeys(static_cast<unsigned>(keys.size())));
     status.setSettingsOutdated(true);

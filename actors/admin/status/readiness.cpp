@@ -12,6 +12,7 @@
 #include "actors/admin/status/cluster_health.hpp"
 #include "actors/replication/replica/leader_tracker.hpp"
 #include "actors/replication/replica/reporting.hpp"
+#include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 
 #include <algorithm>
@@ -214,6 +215,9 @@ std::optional<unreadiness> find_unreadiness(const node_context& node, const node
     return unreadiness{readiness_rule::votes_current,
                        "the local replica of the metadata group has not caught up yet",
                        std::string{metadata_group_name}, 0, metadata_condition(view)};
+
+  if (node.access.settings && node.access.settings->is_recording_start)
+    return unreadiness{readiness_rule::node_works, "the node has not finished its start yet"};
 
   // Without the cluster's users, the node cannot authorize a client.
   if (const auto users = node.access.users->current(); users && users->is_pending())

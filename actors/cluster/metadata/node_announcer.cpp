@@ -1,12 +1,11 @@
-// check() runs after each new view and once per second. It keeps no plan: each of its five steps
+// check() runs after each new view and once per second. It keeps no plan: each of its four steps
 // compares the node with the view, and sends a command if they differ.
 //
 // 1. announce_node(): the node's own entry, such as its addresses.
 // 2. submit_repair(): an *offline repair*, which is a change of the settings or users that an
 //    operator has made in the data directory of the stopped node.
-// 3. apply_file(): the settings in the node's file, if it runs with `--apply-settings`.
-// 4. add_groups(): the *groups* (services, singletons and virtual addresses) that the view lacks.
-// 5. check_certificate(): the renewal of a certificate that the cluster has issued.
+// 3. add_groups(): the *groups* (services, singletons and virtual addresses) that the view lacks.
+// 4. check_certificate(): the renewal of a certificate that the cluster has issued.
 //
 // Changes of the settings and users are written to the audit log. An `action` is the text of such a
 // line.
@@ -23,7 +22,6 @@
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/node/node_actor.hpp"
-#include "runtime/node/settings/file_rules.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/shared_changes.hpp"
 #include "runtime/node/telemetry/audit.hpp"
@@ -47,25 +45,14 @@ class node_announcer final : public node_actor {
   node_announcer(caf::actor_config& config, node_ptr context,
                  std::shared_ptr<const cluster_config> cluster)
       : node_actor(config, std::move(context)), cluster_(std::move(cluster)) {
-    if (!node().access.settings) return;
-    local_ = *cluster_->find_node(node().name);
-    if (const auto& file = node().access.settings->file_to_apply; file && *file)
-      file_hash_ = hash_settings(**file);
+    if (node().access.settings) local_ = *cluster_->find_node(node().name);
   }
 
   const char* name() const override { return "node announcer"; }
 
-  void on_exit() override {
-    audit(file_action_, audit_record::outcome::unknown);
-    node_actor::on_exit();
-  }
-
  protected:
   caf::behavior make_behavior() override {
     post(node().registry->find(partition_manager_key()), watch_view{handle()});
-    if (const auto& error = origin_of(*cluster_).stored_settings_error; !error.empty())
-      report("has started with the settings of " + cluster_->file +
-             ", because it cannot use the stored ones: " + error);
     tick();
     return serve({}, {[this](const view_changed&) { check(); }});
   }
@@ -93,13 +80,11 @@ class node_announcer final : public node_actor {
     // Only one command is pending at a time, so the order of these steps is their priority.
     announce_node(*view, *known);
     submit_repair(*view);
-    auto& settings = *node().access.settings;
-    if (settings.file_to_apply) apply_file(settings, *view, *known);
-    if (!settings.is_file_pending && !has_compared_files_) {
-      has_compared_files_ = true;
+    const auto& settings = *node().access.settings;
+    if (settings.step == file_step::none && !std::exchange(has_compared_files_, true))
       report_file_differences();
-    }
-    add_groups(*view);
+    // The groups of a file that may never be stored must not reach the cluster either.
+    if (!settings.runs_unstored_file()) add_groups(*view);
     if (!known->key_hash.empty() && node().access.uses_tls()) check_certificate(*view);
   }
 
@@ -141,20 +126,18 @@ class node_announcer final : public node_actor {
   void report_file_differences() const {
     const auto shared = node().access.settings->current();
     const auto& own = cluster_->file_settings();
-    // A file that the node applies may have changed the settings since the start.
-    const auto& used = node().access.settings->file_to_apply ? shared->settings.text
-                                                             : origin_of(*cluster_).shared_settings;
+    const auto& used = shared->settings.text;
     // A file for `run --join` needs only the cluster's name.
-    if (has_tables_besides_cluster(own) || !has_tables_besides_cluster(used))
-      if (const auto keys = keys_of(compare_settings(used, with_removed_services(own, used)));
-          !keys.empty()) {
-        const auto change = check_settings_change(used, own);
-        report(fmt::format(
-            "uses the cluster's settings, from which {} differs in {}; {}", cluster_->file,
-            fmt::join(keys, ", "),
-            change ? "if the file is newer, run `settings apply --config " + cluster_->file + "`"
-                   : change.error().text));
-      }
+    const bool is_whole_file = has_tables_besides_cluster(own) || !has_tables_besides_cluster(used);
+    const auto keys = keys_of(compare_settings(used, with_removed_services(own, used)));
+    if (!own.empty() && is_whole_file && !keys.empty()) {
+      const auto change = check_settings_change(used, own);
+      report(fmt::format(
+          "uses the cluster's settings, from which {} differs in {}; {}", cluster_->file,
+          fmt::join(keys, ", "),
+          change ? "if the file is newer, run `settings apply --config " + cluster_->file + "`"
+                 : change.error().text));
+    }
     if (!origin_of(*cluster_).file_users.empty() &&
         origin_of(*cluster_).file_users != shared->users.text)
       report("uses the cluster's users, and ignores " + cluster_->users +
@@ -175,6 +158,11 @@ class node_announcer final : public node_actor {
     own.directory_id = known.directory_id;
     own.file_hash = known.file_hash;
     if (own.is_witness) own.host.clear();
+    // The next start recognizes by the entry that the file opens a port (node_start.cpp).
+    if (node().access.settings->is_restricted_by_file()) {
+      own.admin = known.admin;
+      own.frontends = known.frontends;
+    }
     const bool has_moved = own != known || local_.priority != priority_of(own.id, view.priorities);
 
     // A node with a certificate of its own announces the key, so that the cluster can revoke it.
@@ -280,161 +268,6 @@ class node_announcer final : public node_actor {
         [](const status&) {});
   }
 
-  // -- The file of `--apply-settings`
-
-  /// Takes the next step for the file of `--apply-settings`. next_file_step() chooses between
-  /// sending the file to the controller, restarting the node, and doing nothing.
-  void apply_file(node_settings& settings, const cluster_view& view, const peer& known) {
-    const auto& file = *settings.file_to_apply;
-    if (!file) {
-      refuse_file(file.error().text);
-      return;
-    }
-    if (is_restarting_) return;
-    const auto facts = facts_about(*file, view, known);
-    const auto step = next_file_step(facts);
-    if (step == file_step::commit || step == file_step::record) {
-      submit_file(settings, view, step);
-      return;
-    }
-
-    // The view has recorded the file.
-    const bool was_unready = std::exchange(settings.is_file_pending, false);
-    audit(std::exchange(file_action_, {}), audit_record::outcome::ok);
-
-    // A node that was not ready serves nobody, so it need not wait for its turn to restart.
-    if (step != file_step::restart) {
-      restart_wanted_since_.reset();
-    } else if (was_unready || has_turn_to_restart(view)) {
-      start_again(settings);
-      return;
-    }
-    node().notices->replace("file", find_unwanted_settings(facts, view));
-  }
-
-  file_facts facts_about(const std::string& file, const cluster_view& view,
-                         const peer& known) const {
-    const auto& stored = view.settings.text;
-    const auto current = node().access.settings->current();
-    return {.hash = file_hash_,
-            .last_hash_of_node = known.file_hash,
-            .last_hash_of_cluster = view.file_hash,
-            .equals_stored_settings =
-                compare_settings(stored, with_removed_services(file, stored)).empty(),
-            // A restart helps only if it would bring other settings. That is not so while the
-            // newest view is not on the disk yet, or while a repair overrides the view's settings.
-            .needs_restart = !current->restart_keys.empty() && current->settings.text == stored,
-            .has_empty_disk = !origin_of(*cluster_).has_stored_view};
-  }
-
-  /// Returns true if this node may restart now, and keeps the time for which it has waited.
-  ///
-  /// One `settings apply` can ask all nodes to restart, which would stop the cluster if they did so
-  /// at once. Each node therefore waits for a time that grows with its position in the view. The
-  /// wait begins anew while another node is away.
-  bool has_turn_to_restart(const cluster_view& view) {
-    const bool is_any_away = std::ranges::any_of(view.nodes, [this](const peer& each) {
-      return each.id != node().id && !node().observed->links.is_running(each.id);
-    });
-    if (is_any_away || !restart_wanted_since_) restart_wanted_since_ = now();
-    const auto position = std::ranges::find(view.nodes, node().id, &peer::id) - view.nodes.begin();
-    return !is_any_away &&
-           now() - *restart_wanted_since_ >= position * 2 * node_departure::notice_time;
-  }
-
-  /// Returns a notice if the cluster's settings differ from this node's file, and will stay so
-  /// without the operator. That happens in two cases:
-  /// - The file is not new, but the node cannot start with the stored settings.
-  /// - The settings come from a file that no node has any more.
-  std::vector<finding> find_unwanted_settings(const file_facts& facts,
-                                              const cluster_view& view) const {
-    if (facts.equals_stored_settings) return {};
-    const auto advice = "run `settings apply` with the file of " + node().name;
-    if (const auto& error = origin_of(*cluster_).stored_settings_error;
-        !error.empty() && facts.needs_restart)
-      return {not_added(
-          "settings",
-          "its file has not changed, but it cannot start with the stored settings: " + error,
-          advice)};
-    if (view.file_hash != 0 &&
-        std::ranges::count(view.nodes, view.file_hash, &peer::file_hash) == 0)
-      return {not_added("settings", "no node has the file that was committed last", advice)};
-    return {};
-  }
-
-  /// Sends the file to the controller. The step `commit` makes the file the cluster's settings, and
-  /// the step `record` only stores its hash.
-  void submit_file(node_settings& settings, const cluster_view& view, file_step step) {
-    // The node stays unready until the cluster has accepted the file.
-    settings.is_file_pending = true;
-    if (file_refused_in_ == view.version) return;
-    stay_unready(not_added("settings", "the metadata group has not confirmed them yet",
-                           "wait, or start a majority of the nodes"));
-    if (is_sending_) return;
-    // Both texts carry the version that they replace.
-    versioned_text next{{}, view.settings.version};  // Without a text, only the hash is recorded.
-    versioned_text first_users{{}, view.users.version};
-    file_action_.clear();
-    if (step == file_step::commit) {
-      next.text = with_removed_services(**settings.file_to_apply, view.settings.text);
-      file_action_ = "apply-settings " + describe_settings_change(view.settings.text, next.text);
-      auto basis = view;
-      // Settings that ask for logins would be refused in a cluster that has no operator.
-      if (view.users.text.empty() && !origin_of(*cluster_).file_users.empty()) {
-        first_users.text = origin_of(*cluster_).file_users;
-        basis.users = first_users;
-        file_action_ += " " + describe_users_change({}, first_users.text);
-      }
-      // Check locally first, so that the cluster never sees a file that this node could not run.
-      const auto valid = settings.check(basis, next, /*allows_new_tables=*/false);
-      if (!valid) {
-        refuse_file(valid.error().text);
-        return;
-      }
-    }
-    const auto fill = [&](message::ClusterCommand::Builder command) {
-      auto shared = command.initUpdateShared();
-      write_text(next, shared.initSettings());
-      write_text(first_users, shared.initUsers());
-      shared.setFileHash(file_hash_);
-    };
-    send(fmt::format("file {}", view.version), fill, [this](const result<std::string>& reply) {
-      if (!reply && reply.error().code != errc::conflict) refuse_file(reply.error().text);
-    });
-  }
-
-  /// Reports that the file cannot be applied, and keeps the node unready. The file is tried again
-  /// with the next view, which may have removed the cause, such as too few nodes for `replicas`.
-  void refuse_file(const std::string& reason) {
-    file_refused_in_ = node().view()->version;
-    const auto problem =
-        not_added("settings", reason, "correct the file, and restart " + node().name);
-    stay_unready(problem);
-
-    // Log and audit each reason only once.
-    if (file_refusal_ == reason) return;
-    file_refusal_ = reason;
-    node().ports.log->write(severity::event, problem.reason + "; " + problem.next_step);
-    audit(std::exchange(file_action_, {}), audit_record::outcome::failed);
-  }
-
-  void start_again(node_settings& settings) {
-    is_restarting_ = true;
-    const auto keys = join_names(settings.current()->restart_keys);
-    stay_unready(findings::restart_needed({node().name}, keys, /*further_keys=*/0));
-    report("starts again for the changed setting " + keys);
-    settings.start_again();
-  }
-
-  finding not_added(const char* what, const std::string& reason, const std::string& advice) const {
-    return findings::services_not_added({node().name}, what, reason, advice);
-  }
-
-  void stay_unready(finding cause) const {
-    cause.makes_unready = true;
-    node().notices->replace("file", {std::move(cause)});
-  }
-
   // -- New groups
 
   /// Asks the controller to place the services and singletons that this node is the first to run.
@@ -469,8 +302,8 @@ class node_announcer final : public node_actor {
     send(fmt::format("groups {}", view.version), fill, [this](const result<std::string>& reply) {
       // After a conflict, the next view causes another attempt.
       if (reply || reply.error().code == errc::conflict) return;
-      const auto problem =
-          not_added("services", reply.error().text, "the services then start by themselves");
+      const auto problem = findings::services_not_added(
+          {node().name}, "services", reply.error().text, "the services then start by themselves");
       node().ports.log->write(severity::event, problem.reason);
       node().notices->replace(name(), {problem});
     });
@@ -558,13 +391,7 @@ class node_announcer final : public node_actor {
   bool has_compared_files_ = false;  ///< True once report_file_differences() has run.
   std::string users_repair_action_;  ///< See audit_repair().
   std::string settings_repair_action_;
-  bool has_finished_repair_ = false;   ///< True once the repair is adopted or dropped.
-  std::uint64_t file_hash_ = 0;        ///< The hash of the file to apply.
-  std::string file_action_;            ///< The change that the audit trail still lacks.
-  std::string file_refusal_;           ///< The last reason in the log.
-  std::uint64_t file_refused_in_ = 0;  ///< The version of the view at that time.
-  std::optional<time_point> restart_wanted_since_;  ///< See has_turn_to_restart().
-  bool is_restarting_ = false;                      ///< Set by start_again(), and never cleared.
+  bool has_finished_repair_ = false;            ///< True once the repair is adopted or dropped.
   bool is_sending_ = false;                     ///< Set by send(), and cleared by finish_send().
   std::map<std::string, time_point> answered_;  ///< The end of the pause for each topic.
   cluster_view wanted_;                         ///< The initial placements of the node's groups.

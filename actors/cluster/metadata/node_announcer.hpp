@@ -4,15 +4,11 @@
 /// The actor compares the node with the view after each change and once per second, and sends the
 /// controller one of these commands at a time:
 /// - `updateNode`, if the node's addresses, zone, host, weight, priority or key differ.
-/// - `updateShared`, if the node has an offline repair (runtime/node/settings/repair.hpp), has a
-///   new file and `--apply-settings`, or is the first to run a service or singleton.
+/// - `updateShared`, if the node has an offline repair (runtime/node/settings/repair.hpp), or is
+/// the
+///   first to run a service or singleton.
 /// - `renewCertificate`, if the cluster has issued the node's certificate. The node asks after its
 ///   start, when the authority or the settings change, and after a third of the lifetime.
-///
-/// A file is new if its hash differs from two hashes in the view. That of the cluster's last file
-/// protects a `settings apply` from the nodes that get the same file later. That of the node's own
-/// last file protects a rollout: node c has committed the new file, and node a restarts with the
-/// old one, which would otherwise look like a rollback.
 ///
 /// The actor also reports how the node's own files differ from the cluster's settings and users.
 

@@ -59,19 +59,20 @@ bool drops_needed_profile(const cluster_view& view, const std::string& previous)
 }
 
 /// Fails if the change from the settings `previous` to `config` would open the cluster by an
-/// omission, or lock out every operator.
+/// omission, or lock out every operator. `is_file` is true for the commit of a node's file.
 status check_access_change(const cluster_view& view, const std::string& previous,
-                           const cluster_config& config) {
+                           const cluster_config& config, bool is_file) {
   auto before = parse_shared_settings(previous);
   if (!before) return done{};
   const bool was_open = anonymous_role_of(*before) == user_role::operate;
 
   // A file without the keys `users` and `anonymous` opens the cluster to everybody, which is
-  // probably a mistake. It is deliberate if the file newly says `insecure`, as in a rollback to the
-  // time before TLS.
-  const bool becomes_insecure = !before->insecure && config.insecure;
+  // probably a mistake. It is deliberate if the settings newly say `insecure`, as in a rollback to
+  // the time before TLS. A node's changed file need only say so, or a rollout of users could never
+  // be rolled back.
+  const bool is_deliberate = config.insecure && (is_file || !before->insecure);
   const bool omits_access_keys = config.anonymous.empty() && config.users.empty();
-  if (!was_open && !becomes_insecure && omits_access_keys)
+  if (!was_open && !is_deliberate && omits_access_keys)
     return failure{errc::invalid_config,
                    "without the key users or anonymous, everybody could operate the cluster; check "
                    "the file, or set anonymous = \"operate\""};
@@ -86,7 +87,7 @@ status check_access_change(const cluster_view& view, const std::string& previous
   return done{};
 }
 
-status update_settings(cluster_view& view, versioned_text next) {
+status update_settings(cluster_view& view, versioned_text next, bool is_file) {
   const auto previous = view.settings.text;
   if (!next.text.empty()) next.text = with_removed_services(next.text, previous);
   const auto changed = compare_and_set(view.settings, next, view.version);
@@ -110,7 +111,7 @@ status update_settings(cluster_view& view, versioned_text next) {
     if (auto set = set_replication_factor(view, each.name, group->second, each.replicas); !set)
       return set;
   }
-  return check_access_change(view, previous, *config);
+  return check_access_change(view, previous, *config, is_file);
 }
 
 /// Places those of the `wanted` groups that the view lacks.
@@ -144,13 +145,34 @@ status add_groups(cluster_view& view, capnp::List<message::ClusterView::Placemen
   return done{};
 }
 
+file_age age_of(const start_plan& plan, const cluster_view& view, node_id node) {
+  if (!plan.file.is_applied) return file_age::not_applied;
+  if (!plan.file.error.empty()) return file_age::is_new;
+  const auto hash = hash_settings(plan.file.settings);
+  const auto* known = view.find(node);
+  const auto recorded = known != nullptr ? known->file_hash : 0;
+  if (hash == recorded) return file_age::recorded;
+  // A node that has joined has no earlier file. One with an empty disk may come from an old image.
+  const bool has_changed = recorded != 0 && !plan.has_empty_disk;
+  return has_changed && hash != view.file_hash ? file_age::is_new : file_age::unrecorded;
+}
+
+/// Applies `change` to a copy of the view, so that this check and the controller cannot disagree.
+status check_change(cluster_view view, const file_change& change) {
+  capnp::MallocMessageBuilder arena;
+  auto command = arena.initRoot<message::ClusterCommand::Shared>();
+  write_change(change, command);
+  return update_shared(view, command.asReader());
+}
+
 }  // namespace
 
 status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader command,
                      node_id sender) {
   // The users come first, because the new settings may require an operator among them.
   auto updated = update_users(view, read_text(command.getUsers()));
-  if (updated) updated = update_settings(view, read_text(command.getSettings()));
+  const bool is_file = command.getFileHash() != 0;
+  if (updated) updated = update_settings(view, read_text(command.getSettings()), is_file);
   if (updated) updated = add_groups(view, command.getPlacements());
   if (!updated) return updated.error();
   if (const auto allowed = check_groups_allow_witnesses(view); !allowed) return allowed;
@@ -166,13 +188,41 @@ status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader
 
 status check_shared(cluster_view view, const versioned_text& settings,
                     const versioned_text& users) {
-  // Apply the command to a copy of the view, so that the two functions cannot disagree.
-  capnp::MallocMessageBuilder arena;
-  auto command = arena.initRoot<message::ClusterCommand::Shared>();
-  write_text(settings, command.initSettings());
-  write_text(users, command.initUsers());
-  const auto updated = update_shared(view, command.asReader());
-  return updated ? status{done{}} : updated.error();
+  return check_change(std::move(view), {settings, users});
+}
+
+file_change change_by_file(const own_file& file, const cluster_view& view) {
+  // Settings that ask for logins would be refused in a cluster that has no operator.
+  const auto first_users = view.users.text.empty() ? file.users : "";
+  return {{with_removed_services(file.settings, view.settings.text), view.settings.version},
+          {first_users, view.users.version},
+          hash_settings(file.settings)};
+}
+
+void write_change(const file_change& change, message::ClusterCommand::Shared::Builder out) {
+  write_text(change.settings, out.initSettings());
+  write_text(change.users, out.initUsers());
+  out.setFileHash(change.file_hash);
+}
+
+file_facts facts_about_file(const start_plan& plan, const cluster_view& view, node_id node) {
+  file_facts facts{age_of(plan, view, node), plan.file.error};
+  if (!facts.refusal.empty()) return facts;
+
+  const auto& stored = view.settings.text;
+  const auto change = change_by_file(plan.file, view);
+  facts.equals_stored_settings = compare_settings(stored, change.settings.text).empty();
+  if (const auto& failed = plan.failed_start) {
+    facts.has_file_failed = failed->settings_hash == change.file_hash;
+    facts.has_stored_failed = failed->settings_hash == hash_settings(stored);
+  }
+  if (facts.equals_stored_settings) return facts;
+
+  // A file that the node only falls back to is never committed, so the controller has no say.
+  auto allowed = check_file_fits_data(stored, change.settings.text);
+  if (allowed && facts.age == file_age::is_new) allowed = check_change(view, change);
+  if (!allowed) facts.refusal = allowed.error().text;
+  return facts;
 }
 
 }  // namespace understudy::metadata

@@ -20,11 +20,11 @@
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/host/node_runner.hpp"
 #include "actors/node/program.hpp"
-#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/local_http_server.hpp"
+#include "runtime/live/posix/stack_trace.hpp"
 
 #include <openssl/crypto.h>
 
@@ -277,12 +277,19 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   /// Configures and runs the node once. Returns its exit code.
   result<int> run_once() {
     const auto settings = make_run_options();
-    auto config = configure(settings);
+    node_start start{application_, settings, hash_of_build()};
+    const auto code = configure_and_run(start, settings);
+    if (code || !record_failed_start(start, code.error().text)) return code;
+    log(severity::warning, code.error().text);
+    return start_again_code;
+  }
+
+  result<int> configure_and_run(node_start& start, const run_options& settings) try {
+    auto config = configure(start);
     if (!config) return config.error();
     if (config->find_node(options_.name) == nullptr)
       return failure{errc::invalid_config, unknown_node_message(*config, options_.name)};
     validate_entities(application_, *config);
-    edit_origin(*config).accepted_schema_change = options_.accepted_schema_change;
 
     // Add the host actor, which carries the program's calls, to the program's own actors.
     std::vector<reported_service> services;
@@ -294,6 +301,8 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
       return application;
     };
     return run_owned_nodes(*this, assemble_app(with_host, *config, settings), *config, settings);
+  } catch (const std::exception& e) {
+    return failure{errc::invalid_config, e.what()};
   }
 
   run_options make_run_options() {
@@ -312,7 +321,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
   }
 
   /// Returns the node's configuration: from its file, or else by joining a cluster.
-  result<cluster_config> configure(const run_options& settings) {
+  result<cluster_config> configure(node_start& start) {
     const auto file = resolve_path(options_.config_file) + config_text_.path();
     const bool has_source = !file.empty() || !options_.join.empty();
     const bool has_two_files = !options_.config_file.empty() && !options_.config_text.empty();
@@ -321,16 +330,14 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
                      "set the node's name, and either config_file, config_text or join"};
     validate_services(application_);
     validate_pages(application_);
-    const auto language = node_language_of(application_, settings);
     const auto warn = std::bind_front(&runner::log, this, severity::warning);
-    if (options_.join.empty())
-      return configure_from_file(file, language, {options_.name}, /*asks_peers=*/true, warn);
+    if (options_.join.empty()) return configure_from_file(file, start, {options_.name}, warn);
     join_options joining;
     joining.seeds = options_.join;
     joining.node_keys = options_.node_keys;
     joining.file = file;
     joining.token_file = resolve_path(options_.token_file);
-    return join_cluster(options_.name, joining, language, warn);
+    return join_cluster(options_.name, joining, start, warn);
   }
 
   /// Passes a line to the program's on_log. Any thread may call this, also on_log itself.

@@ -61,11 +61,17 @@ result<std::optional<token_parts>> read_join_token(const join_options& options) 
   return std::optional{*token};
 }
 
+result<cluster_config> configure_member(node_start& start, const cluster_view& view,
+                                        const own_settings& own, live_disk& storage) {
+  const auto file = load_own_file(own.file, start.language());
+  return start.configure({view, /*is_view_stored=*/true, own, file, &storage});
+}
+
 /// Performs the join of a node whose data directory has no cluster view.
 class join_procedure {
  public:
-  join_procedure(own_settings own, const config_schema& schema, live_disk& storage)
-      : own_(std::move(own)), schema_(schema), storage_(storage) {}
+  join_procedure(own_settings own, node_start& start, live_disk& storage)
+      : own_(std::move(own)), start_(start), storage_(storage) {}
 
   /// Loads the node's credentials. A node with a token keeps its certificate in `token_directory`,
   /// unless the node has the key `tls`.
@@ -195,7 +201,9 @@ class join_procedure {
     // The preview changes nothing, and provides the settings with which this node would start.
     const auto preview = preview_join(seed, request_, cancel_at_);
     has_reached_node_ = static_cast<bool>(preview);
-    auto config = preview ? received_config((*preview).view, own_, schema_) : preview.error();
+    const auto compatible = preview ? start_.check_stored_types((*preview).view) : preview.error();
+    if (!compatible) return compatible.error();
+    auto config = received_config((*preview).view, own_, start_.language());
     if (!config) return config;
     if (const auto startable = check_startable(*config, (*preview).view); !startable)
       return startable.error();
@@ -220,11 +228,11 @@ class join_procedure {
     if (stored) stored = store_membership(storage_, node.name, *joined);
     if (stored) stored = storage_.remove(join_key_file);
     if (!stored) return stored.error();
-    return received_config((*joined).view, own_, schema_);
+    return configure_member(start_, (*joined).view, own_, storage_);
   }
 
   own_settings own_;
-  const config_schema& schema_;
+  node_start& start_;
   live_disk& storage_;
   std::string key_;
   join_request request_;
@@ -254,9 +262,9 @@ result<own_settings> own_settings_of(const std::string& name, const join_options
 }
 
 result<cluster_config> join_cluster(const std::string& name, const join_options& options,
-                                    const config_schema& schema, const warning_sink& warn) {
+                                    node_start& start, const warning_sink& warn) {
   auto own = own_settings_of(name, options);
-  auto node = own ? read_own_node(*own, schema) : own.error();
+  auto node = own ? read_own_node(*own, start.language()) : own.error();
   if (!node) return node.error();
   const auto storage = live_disk::open_directory(node->data);
   if (!storage) return storage.error();
@@ -266,11 +274,11 @@ result<cluster_config> join_cluster(const std::string& name, const join_options&
   const auto token_directory = node->data + "/tls";
   const auto view = load_view(**storage);
   if (view && is_existing_file(token_directory)) own->keys.try_emplace("tls", token_directory);
-  if (view) return received_config(current_view(**storage, *view, *own), *own, schema);
+  if (view) return configure_member(start, current_view(**storage, *view, *own), *own, **storage);
   if (view.error().code != errc::not_found)
     return failure{view.error().code,
                    node->data + ": " + view.error().text + "; copy this file from another node"};
-  join_procedure procedure{std::move(*own), schema, **storage};
+  join_procedure procedure{std::move(*own), start, **storage};
   if (const auto prepared = procedure.prepare(options, token_directory); !prepared)
     return prepared.error();
   return procedure.run(std::chrono::seconds{options.timeout_seconds}, warn);

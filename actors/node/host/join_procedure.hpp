@@ -25,6 +25,7 @@ struct join_options {
   int timeout_seconds = 30;  ///< How long to repeat a join that may still succeed.
 };
 
+class node_start;
 struct own_settings;
 /// Returns the settings of the node `name`, from the command line and from `options.file`.
 result<own_settings> own_settings_of(const std::string& name, const join_options& options);
@@ -34,6 +35,6 @@ result<own_settings> own_settings_of(const std::string& name, const join_options
 /// @returns the node's configuration, or one sentence for the operator. The code is invalid_config
 ///   if the operator must change the command or the cluster.
 result<cluster_config> join_cluster(const std::string& name, const join_options& options,
-                                    const config_schema& schema, const warning_sink& warn);
+                                    node_start& start, const warning_sink& warn);
 
 }  // namespace understudy

@@ -1,13 +1,12 @@
-// configure_from_file(), at the end of the file, chooses the source of the shared settings. It
-// takes the first of these that exists:
+// find_view_of(), near the end of the file, looks for the cluster of the nodes of a file:
 //
-// 1. The newest *view* in the data directories of the local nodes. The view is the cluster's
-//    committed state, and includes the settings. An offline repair in the directory overrides them.
-// 2. The view of another node of the file.
-// 3. The file itself, which then seeds a new cluster.
+// 1. It takes the newest *view* in the data directories of the local nodes. The view is the
+//    cluster's committed state, and includes the settings. An offline repair overrides them.
+// 2. Otherwise it takes the view of another node of the file.
+// 3. Without any view, the file seeds a new cluster.
 //
 // The other functions build the program's *language*: the config_schema that says which services
-// and keys a file may have, and which checks the settings must pass.
+// and keys a file may have, and the checks that `settings apply` must pass.
 
 #include "actors/node/host/node_configuration.hpp"
 
@@ -26,12 +25,11 @@
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
 #include "runtime/node/settings/repair.hpp"
-#include "runtime/node/settings/schema_rules.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <net/if.h>
+#include <ranges>
 
 namespace understudy {
 
@@ -110,14 +108,9 @@ status check_start(const app& application, const cluster_config& config, bool ch
   return failure{errc::invalid_config, e.what()};
 }
 
-/// Checks that this machine has the network interface for the virtual addresses.
-status check_own_interface(const cluster_config& config) {
-  const auto& own = config.nodes.front();
-  for (const auto& each : config.services)
-    if (each.addresses && !own.is_witness && ::if_nametoindex(own.interface.c_str()) == 0)
-      return failure{errc::invalid_config, "this machine has no interface " + own.interface +
-                                               " for the addresses of " + each.name};
-  return done{};
+config_schema without_own_tables(config_schema language) {
+  language.read_tables = nullptr;
+  return language;
 }
 
 }  // namespace
@@ -137,26 +130,27 @@ status validate_client_ports(const cluster_config& config, const node_config& no
   return done{};
 }
 
-result<cluster_config> merge_with_file(const cluster_view& view,
-                                       const std::vector<own_settings>& members,
-                                       cluster_config listed, const config_schema& schema) {
-  // Read each local node as the cluster's settings define it, and put it into the file's list.
-  result<cluster_config> merged = listed;
-  for (const auto& own : members) {
-    merged = received_config(view, own, schema);
-    if (!merged) return merged;
-    auto& node = *std::ranges::find(listed.nodes, own.name, &node_config::name);
-    merged->nodes.front().is_witness = node.is_witness;
-    node = merged->nodes.front();
-  }
+cluster_config with_nodes_of_file(cluster_config config, cluster_config listed) {
+  // A local node takes the interface of its service from the settings that are in effect.
+  auto& own = *std::ranges::find(listed.nodes, config.nodes.front().name, &node_config::name);
+  config.nodes.front().is_witness = own.is_witness;
+  own = config.nodes.front();
 
-  // The settings are those of the view, but the nodes and the path of the users are the file's.
-  merged->nodes = std::move(listed.nodes);
-  edit_origin(*merged).is_received = false;
-  if (!merged->users.empty() && !listed.users.empty()) merged->users = listed.users;
-  // The view has the users, so an unreadable file is no error.
-  (void)read_file_users(*merged, listed.users);
-  return merged;
+  // The path of the users is the file's too.
+  config.nodes = std::move(listed.nodes);
+  edit_origin(config).is_received = false;
+  if (!config.users.empty() && !listed.users.empty()) config.users = listed.users;
+  return config;
+}
+
+result<cluster_config> load_own_file(const std::string& path, const config_schema& language) {
+  if (path.empty()) return failure{errc::invalid_config, "the node has no file"};
+  // No node is local, because only the shared tables matter.
+  auto file =
+      load_config(path, without_own_tables(language), local_nodes{""}, file_purpose::settings);
+  // The view has the users, so an unreadable users file is no error.
+  if (file) (void)read_file_users(*file, file->users);
+  return file;
 }
 
 config_schema config_language_of(const app& application) {
@@ -182,16 +176,12 @@ config_schema config_language_of(const app& application) {
 
 status check_program_settings(const app& application, const cluster_view& view,
                               const std::string& settings, bool uses_tls, bool checks_ports) {
-  auto language = config_language_of(application);
-  language.read_tables = nullptr;
-  language.check_start = [&](const cluster_config& config) {
-    return check_start(application, config, checks_ports);
-  };
-  return check_nodes_could_start(view, settings, uses_tls, language);
+  return check_nodes_could_start(
+      view, settings, uses_tls, without_own_tables(config_language_of(application)),
+      [&](const cluster_config& config) { return check_start(application, config, checks_ports); });
 }
 
 void prepare_changes(node_settings& settings, const app& application, const run_options& options) {
-  settings.file_to_apply = options.file_to_apply;
   settings.check = [&application, uses_tls = settings.started().uses_tls(),
                     checks_ports = !options.embedding](const cluster_view& view,
                                                        const versioned_text& next,
@@ -205,25 +195,6 @@ void prepare_changes(node_settings& settings, const app& application, const run_
   };
 }
 
-config_schema node_language_of(const app& application, const run_options& options) {
-  auto language = config_language_of(application);
-  language.check_schemas = [own = describe_stored_types(application.services, application.version),
-                            accepted = options.accepted_schema_change](std::string_view catalog) {
-    const auto checked = check_schemas(catalog, own, accepted);
-    return checked ? status{done{}} : checked.error();
-  };
-  language.falls_back_to_file = options.file_to_apply && *options.file_to_apply;
-  // With `--apply-settings`, a node that cannot start with the stored settings falls back to its
-  // file. The start itself would run these checks only after that choice, so they also run here.
-  if (language.falls_back_to_file)
-    language.check_start = [&application,
-                            owns_ports = !options.embedding](const cluster_config& config) {
-      const auto valid = check_start(application, config, owns_ports);
-      return valid && owns_ports ? check_own_interface(config) : valid;
-    };
-  return language;
-}
-
 cluster_view current_view(live_disk& storage, const cluster_view& stored, const own_settings& own) {
   const auto request = member_request(own);
   // A node at a new address may be a copy of a production node, for example in a test. It must not
@@ -235,52 +206,115 @@ cluster_view current_view(live_disk& storage, const cluster_view& stored, const 
       request && !has_moved ? refresh_view(storage, stored, *request, own.seeds) : stored);
 }
 
-result<cluster_config> configure_from_file(const std::string& file, const config_schema& schema,
-                                           const local_nodes& local, bool asks_peers,
-                                           const warning_sink& warn) {
-  // Read the file without calling the program's read_tables. The cluster's settings may override
-  // the file, and the program must see only the tables that are in effect.
-  auto without_side_effects = schema;
-  without_side_effects.read_tables = nullptr;
-  auto listed = load_config(file, without_side_effects, local, file_purpose::running);
+namespace {
 
-  // Name the local nodes. The file may be invalid, which a node with a stored view tolerates.
+/// What the local nodes of a file know about their cluster.
+struct file_findings {
+  /// The file, read without app::read_config, so that the program sees only the tables that are in
+  /// effect. A node with a stored view tolerates an invalid file.
+  result<cluster_config> listed;
+  std::vector<own_settings> members = {};
+  std::string first_directory = {};  ///< The data directory of the first of `members`.
+  std::optional<cluster_view> view = {};
+  bool is_view_stored = false;
+};
+
+/// With `asks_peers`, a single local node also asks the other nodes for the newest view.
+file_findings find_view_of(const std::string& file, const config_schema& language,
+                           const local_nodes& local, bool asks_peers) {
+  file_findings found{
+      load_config(file, without_own_tables(language), local, file_purpose::running)};
   std::vector<std::string> names;
   if (local.only) names = {*local.only};
-  if (!local.only && listed)
-    for (const auto& each : listed->nodes) names.push_back(each.name);
+  if (!local.only && found.listed)
+    for (const auto& each : found.listed->nodes) names.push_back(each.name);
   asks_peers = asks_peers && local.only;
 
-  // Find the newest view in their directories, or else at the other nodes of the file.
-  std::vector<own_settings> members;
-  std::optional<cluster_view> newest;
   for (const auto& name : names) {
     auto own = complete_from_file({name}, file);
-    auto node = own ? read_own_node(*own, schema) : own.error();
+    auto node = own ? read_own_node(*own, language) : own.error();
     if (!node) break;
-    members.push_back(*own);
-    auto view = stored_view_of(members.back(), node->data, asks_peers);
-    if (view && (!newest || view->version > newest->version)) newest = std::move(view);
+    if (found.members.empty()) found.first_directory = node->data;
+    found.members.push_back(*own);
+    auto view = stored_view_of(*own, node->data, asks_peers);
+    if (view && (!found.view || view->version > found.view->version)) found.view = std::move(view);
   }
-  const bool is_stored = newest.has_value();
-  if (!is_stored && asks_peers && listed && !members.empty())
-    newest = view_from_peers(members.front(), *listed);
+  found.is_view_stored = found.view.has_value();
+  if (!found.view && asks_peers && found.listed && !found.members.empty())
+    found.view = view_from_peers(found.members.front(), *found.listed);
+  return found;
+}
 
-  // Without any view, the file seeds a new cluster, and must be valid.
-  if (!newest) {
-    auto seed = load_config(file, schema, local);
-    if (!seed) return seed;
-    if (const auto read = read_file_users(*seed, seed->users); !read) return read.error();
-    return seed;
+/// Reads the file that seeds a new cluster, and which must therefore be valid.
+result<cluster_config> load_seed(const std::string& file, const node_start& start,
+                                 const local_nodes& local) {
+  auto seed = load_config(file, start.language(), local);
+  if (!seed) return seed;
+  if (const auto read = read_file_users(*seed, seed->users); !read) return read.error();
+  start.configure_seed(*seed);
+  return seed;
+}
+
+/// Returns the locked data directory of `own`, or null if the node cannot use it.
+std::shared_ptr<live_disk> open_own_directory(const own_settings& own, const std::string& path) {
+  const auto storage = live_disk::open_directory(path);
+  return storage && check_claimable(**storage, own.cluster, own.name) ? *storage : nullptr;
+}
+
+/// Completes `config`, which is that of the first local node, with the other nodes of the file.
+result<cluster_config> add_nodes_of_file(cluster_config config, const file_findings& found,
+                                         const config_schema& language, const warning_sink& warn) {
+  if (!found.listed) {
+    warn("warning: " + found.listed.error().text + "; the node uses the cluster's settings");
+    return config;
   }
 
-  // With a view, the cluster's settings override those of the file.
-  auto config = listed ? merge_with_file(*newest, members, *listed, schema)
-                       : received_config(*newest, members.front(), schema);
-  if (config && !listed)
-    warn("warning: " + listed.error().text + "; the node uses the cluster's settings");
-  if (config) edit_origin(*config).has_stored_view = is_stored;
-  return config;
+  // Each further local node must also accept the settings that the first has chosen.
+  auto listed = *found.listed;
+  auto view = *found.view;
+  view.settings.text = origin_of(config).shared_settings;
+  for (const auto& own : found.members | std::views::drop(1)) {
+    const auto further = received_config(view, own, without_own_tables(language));
+    if (!further) return further;
+    listed.nodes = with_nodes_of_file(*further, listed).nodes;
+  }
+  return with_nodes_of_file(std::move(config), std::move(listed));
+}
+
+}  // namespace
+
+result<cluster_config> configure_from_file(const std::string& file, node_start& start,
+                                           const local_nodes& local, const warning_sink& warn) {
+  const auto found = find_view_of(file, start.language(), local, /*asks_peers=*/true);
+  if (!found.view) return load_seed(file, start, local);
+
+  // The nodes of one process share their settings, so the first decides for all.
+  const auto& own = found.members.front();
+  const auto storage = open_own_directory(own, found.first_directory);
+  const auto own_file = found.listed ? load_own_file(file, start.language()) : found.listed;
+  auto config = start.configure({*found.view, found.is_view_stored, own, own_file, storage.get()});
+  if (!config) return config;
+  return add_nodes_of_file(std::move(*config), found, start.language(), warn);
+}
+
+result<cluster_config> configure_launcher(const std::string& file, const node_start& start,
+                                          const local_nodes& local, const warning_sink& warn) {
+  const auto found = find_view_of(file, start.language(), local, /*asks_peers=*/false);
+  if (!found.view) return load_seed(file, start, local);
+  if (const auto compatible = start.check_stored_types(*found.view); !compatible)
+    return compatible.error();
+
+  // Each node chooses its settings itself, and may have a way back from the stored ones.
+  auto config =
+      received_config(*found.view, found.members.front(), without_own_tables(start.language()));
+  if (!config) return found.listed ? found.listed : config;
+  return add_nodes_of_file(std::move(*config), found, start.language(), warn);
+}
+
+bool record_failed_start(const node_start& start, const std::string& error) {
+  if (!start.directory()) return false;
+  const auto storage = live_disk::open_directory(*start.directory());
+  return storage && start.record_failure(**storage, error);
 }
 
 }  // namespace understudy

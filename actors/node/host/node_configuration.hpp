@@ -1,12 +1,13 @@
 #pragma once
 /// Finds the configuration with which the nodes of a file start.
 ///
-/// The file's shared tables and its users file only seed a new cluster. A node that has a stored
-/// view, or reaches a node of the file that has one, takes the shared settings from that view, as a
-/// node that has joined does (join_procedure.hpp).
+/// The file's shared tables and its users file seed a new cluster. A node that has a stored view,
+/// or reaches a node of the file that has one, chooses its settings as a node that has joined does
+/// (node_start.hpp).
 
 #include <understudy/app.hpp>
 
+#include "actors/node/host/node_start.hpp"
 #include "actors/node/host/run_options.hpp"
 #include "runtime/config_file/command_line.hpp"
 #include "runtime/live/posix/live_disk.hpp"
@@ -17,8 +18,8 @@ namespace understudy {
 
 /// Returns what a configuration file of `application` may contain.
 config_schema config_language_of(const app& application);
-/// Returns the language for the start of a node, which also refuses incompatible stored types.
-config_schema node_language_of(const app& application, const run_options& options);
+/// Reads the shared tables and the users of the file at `path`, without calling app::read_config.
+result<cluster_config> load_own_file(const std::string& path, const config_schema& language);
 
 /// Fails if `node` would hold a virtual address at which it refuses all connections. The reader of
 /// the configuration cannot decide that, because a program that embeds a node has ports of its own.
@@ -30,20 +31,23 @@ status validate_client_ports(const cluster_config& config, const node_config& no
 status check_program_settings(const app& application, const cluster_view& view,
                               const std::string& settings, bool uses_tls, bool checks_ports);
 
-/// Gives `settings` the file to apply, and the check of a change, which refers to `application`.
+/// Gives `settings` the check of `settings apply`, which refers to `application`.
 void prepare_changes(node_settings& settings, const app& application, const run_options& options);
 
-/// Returns the configuration for the `local` nodes of `file`. With `asks_peers`, a single local
-/// node first asks the other nodes for the newest view, for about 3 s at most.
-result<cluster_config> configure_from_file(const std::string& file, const config_schema& schema,
-                                           const local_nodes& local, bool asks_peers,
-                                           const warning_sink& warn);
+/// Returns the configuration for the `local` nodes of `file`. A single local node first asks the
+/// other nodes for the newest view, for about 3 s at most.
+result<cluster_config> configure_from_file(const std::string& file, node_start& start,
+                                           const local_nodes& local, const warning_sink& warn);
+/// Like configure_from_file(), for a process that only launches those of the nodes. Asks nobody,
+/// and records no start.
+result<cluster_config> configure_launcher(const std::string& file, const node_start& start,
+                                          const local_nodes& local, const warning_sink& warn);
 
-/// Returns the settings of `view` with the nodes of the file `listed`. `members` are the local
-/// nodes.
-result<cluster_config> merge_with_file(const cluster_view& view,
-                                       const std::vector<own_settings>& members,
-                                       cluster_config listed, const config_schema& schema);
+/// Returns `config`, which a node has received, with the nodes of its file `listed`.
+cluster_config with_nodes_of_file(cluster_config config, cluster_config listed);
+
+/// Calls node_start::record_failure() for a node that has released its data directory.
+bool record_failed_start(const node_start& start, const std::string& error);
 
 /// Returns the newest view that the member `own` can obtain before its start, with its offline
 /// repair. `stored` is the view in `storage`.

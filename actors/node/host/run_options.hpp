@@ -45,8 +45,9 @@ struct run_options {
   unsigned stop_wait_seconds = 0;           ///< See node_owner::stop_wait().
   std::string accepted_schema_change = {};  ///< The option `--accept-schema-change`.
   std::optional<embedding_options> embedding = {};
-  /// With `--apply-settings`: the shared settings of the file, or the reason why it is invalid.
-  std::optional<result<std::string>> file_to_apply = {};
+  bool applies_settings = false;  ///< The option `--apply-settings`.
+  /// Receives the reason if the nodes cannot start, or fail permanently. May be null.
+  std::function<void(const std::string&)> on_failure = {};
 };
 
 }  // namespace understudy

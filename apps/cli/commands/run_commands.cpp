@@ -14,6 +14,7 @@
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/live/output/line_output.hpp"
+#include "runtime/live/posix/stack_trace.hpp"
 
 #include <algorithm>
 #include <csignal>
@@ -89,12 +90,6 @@ void hold_signals() {
   (void)signal_queue{};
 }
 
-/// Checks `config` against the program, and adds the choices of the command line.
-void complete_config(cluster_config& config, const app& application, const run_options& options) {
-  validate_entities(application, config);
-  edit_origin(config).accepted_schema_change = options.accepted_schema_change;
-}
-
 /// Replaces the process with a new start of the program. Returns only after an error.
 int start_again(char** argv, program_state initial) {
   line_output::shared({})->flush();
@@ -119,8 +114,8 @@ class run_subcommand final : public cli_command {
     auto* command = parser.find_command("run");
     add_process_options(command, options_);
     add_join_options(command, join_, context().application);
-    command->add_flag("--apply-settings", applies_settings_,
-                      "Commit the file's shared settings if they have changed");
+    command->add_flag("--apply-settings", options_.applies_settings,
+                      "Run and then commit the file's shared settings if they have changed");
     add_schema_change_option(command, options_);
     return command;
   }
@@ -141,55 +136,73 @@ class run_subcommand final : public cli_command {
     const auto& parser = context().parser;
     options_.log = parser.logging(severity::info);
     if (parser.names_config_file()) join_.file = parser.config_file();
-    if (applies_settings_) {
-      if (!join_.seeds.empty() && join_.file.empty())
-        return usage_error("--apply-settings needs a file; pass --config");
-      // The check runs first, because the last call of app::read_config counts.
-      const auto file = load_command_file(context(), file_purpose::settings);
-      options_.file_to_apply = file ? result<std::string>{(*file).file_settings()} : file.error();
-    }
+    if (options_.applies_settings && !join_.seeds.empty() && join_.file.empty())
+      return usage_error("--apply-settings needs a file; pass --config");
 
-    if (options_.processes > 1 && options_.process != 0) return run_in_processes();
-    if (!join_.seeds.empty()) return run_joined_node();
-    return run_nodes_of_file();
+    node_start start{context().application, options_, hash_of_build()};
+    std::optional<std::string> error;
+    options_.on_failure = [&error](const std::string& text) { error = text; };
+    const auto code = run_checked(start);
+    if (!error) return code;
+    if (record_failed_start(start, *error)) return start_again_code;
+    // The first source may have failed for a reason that passes, so a supervisor should try again.
+    return start.is_fallback() ? exit_failed : code;
+  }
+
+  /// Runs the nodes, and returns the exit code also if the program's own code throws.
+  int run_checked(node_start& start) {
+    const auto fail = [this](const std::exception& error, int code) {
+      return fail_start(options_, context().application.name + ": " + error.what(), code);
+    };
+    try {
+      if (options_.processes > 1 && options_.process != 0) return run_in_processes(start);
+      if (!join_.seeds.empty()) return run_joined_node(start);
+      return run_nodes_of_file(start);
+    } catch (const config_error& refusal) {
+      return fail(refusal, exit_usage);
+    } catch (const std::invalid_argument& refusal) {
+      return fail(refusal, exit_usage);
+    } catch (const std::exception& error) {
+      return fail(error, exit_failed);
+    }
   }
 
   /// Runs the node of `--node`, or else all nodes of the file.
-  int run_nodes_of_file() {
+  int run_nodes_of_file(node_start& start) {
     hold_signals();  // Reading the configuration asks the other nodes for the view.
     const auto& name = options_.node;
-    auto config = configure_from_file(
-        context().parser.config_file(), node_language_of(context().application, options_),
-        name.empty() ? local_nodes{} : local_nodes{name}, /*asks_peers=*/true, print_warning);
-    if (!config) return usage_error(config.error().text);
-    complete_config(*config, context().application, options_);
-    return run_nodes(context().make_app, *config, options_);
+    const auto config =
+        configure_from_file(context().parser.config_file(), start,
+                            name.empty() ? local_nodes{} : local_nodes{name}, print_warning);
+    if (!config) return fail_start(options_, config.error().text, exit_usage);
+    return run_configured_nodes(*config);
   }
 
   /// Joins a cluster if necessary, and runs the node with the cluster's settings.
-  int run_joined_node() {
+  int run_joined_node(node_start& start) {
     // A join can take minutes. Without a handler, process 1 of a container would lose a SIGTERM in
     // that time, and would run as a member until the SIGKILL.
     const auto previous = std::signal(SIGTERM, [](int) { std::_Exit(exit_ok); });
-    auto config = join_cluster(options_.node, join_,
-                               node_language_of(context().application, options_), print_warning);
+    const auto config = join_cluster(options_.node, join_, start, print_warning);
     std::signal(SIGTERM, previous);
     hold_signals();
     if (!config)
-      return report_failure(config.error().text,
-                            config.error().code == errc::invalid_config ? exit_usage : exit_failed);
-    complete_config(*config, context().application, options_);
-    return run_nodes(context().make_app, *config, options_);
+      return fail_start(options_, config.error().text,
+                        config.error().code == errc::invalid_config ? exit_usage : exit_failed);
+    return run_configured_nodes(*config);
+  }
+
+  int run_configured_nodes(const cluster_config& config) {
+    validate_entities(context().application, config);
+    return run_nodes(context().make_app, config, options_);
   }
 
   /// Runs the launcher of `run --processes`, or one of the processes that join process 0.
-  int run_in_processes() {
-    auto schema = config_language_of(context().application);
-    schema.falls_back_to_file = applies_settings_;
+  int run_in_processes(node_start& start) {
+    const auto& schema = start.language();
     if (join_.seeds.empty()) {
       join_.file = context().parser.config_file();
-      auto file = configure_from_file(join_.file, schema, local_nodes{options_.node},
-                                      /*asks_peers=*/false, print_warning);
+      auto file = configure_launcher(join_.file, start, local_nodes{options_.node}, print_warning);
       if (!file) return usage_error(file.error().text);
       if (!file->find_node(options_.node))
         return usage_error(unknown_node_message(*file, options_.node));
@@ -206,12 +219,11 @@ class run_subcommand final : public cli_command {
     if (!own) return usage_error(own.error().text);
     options_.node = own->name;
     join_ = own->join;
-    return run_joined_node();
+    return run_joined_node(start);
   }
 
   run_options options_;
   join_options join_;
-  bool applies_settings_ = false;
 };
 
 class cluster_command final : public cli_command {
@@ -228,11 +240,11 @@ class cluster_command final : public cli_command {
 
   int run() override {
     const auto& parser = context().parser;
-    auto config =
-        configure_from_file(parser.config_file(), node_language_of(context().application, options_),
-                            local_nodes{}, /*asks_peers=*/false, print_warning);
+    const node_start start{context().application, options_, hash_of_build()};
+    auto config = configure_launcher(parser.config_file(), start, local_nodes{}, print_warning);
     if (!config) return usage_error(config.error().text);
-    complete_config(*config, context().application, options_);
+    validate_entities(context().application, *config);
+    edit_origin(*config).accepted_schema_change = options_.accepted_schema_change;
     return run_cluster(*config, parser.logging(severity::warning));
   }
 

@@ -27,7 +27,9 @@ class process_owner final : public node_owner {
   /// If a launcher has passed run_options::ready_fd, no signal ends the process, because both
   /// systemd and the launcher may send SIGTERM. The launcher uses SIGKILL to force an exit.
   explicit process_owner(const run_options& options)
-      : ready_fd_(options.ready_fd), stop_wait_(options.stop_wait_seconds) {}
+      : ready_fd_(options.ready_fd),
+        stop_wait_(options.stop_wait_seconds),
+        on_failure_(options.on_failure) {}
 
   int request_descriptor() const override { return signals_.fd(); }
   bool take_stop_request(const event_logger& log) override;
@@ -35,6 +37,9 @@ class process_owner final : public node_owner {
   void on_waiting(const std::string& reason) override { notifier_.report_waiting(reason); }
   void on_up() override;
   void on_stopping() override { notifier_.report_stopping(); }
+  void on_failure(const std::string& reason) override {
+    if (on_failure_) on_failure_(reason);
+  }
   void on_stuck() override;
 
  private:
@@ -42,6 +47,7 @@ class process_owner final : public node_owner {
   signal_queue signals_;
   int ready_fd_;
   std::chrono::seconds stop_wait_;
+  std::function<void(const std::string&)> on_failure_;
   bool is_signalled_ = false;
 };
 
@@ -73,27 +79,41 @@ void process_owner::on_stuck() {
   std::_Exit(exit_failed);
 }
 
+/// Checks that this process can run its nodes of `config`.
+status check_process(const cluster_config& config, const run_options& options) {
+  const auto refuse = [](std::string text) {
+    return failure{errc::invalid_config, std::move(text)};
+  };
+  if (!options.node.empty() && config.find_node(options.node) == nullptr)
+    return refuse(unknown_node_message(config, options.node));
+  if (options.node.empty())
+    if (auto valid = validate_single_host(config); !valid) return valid;
+  for (const auto& service : config.services)
+    if (service.addresses && options.processes > 1)
+      return refuse("the virtual addresses of " + service.name +
+                    " need one process per network interface; run without --processes");
+  for (const auto& node : config.nodes)
+    if (options.node.empty() || options.node == node.name)
+      if (auto valid = validate_client_ports(config, node); !valid) return valid;
+  if (options.processes > 1 && config.find_node(options.node)->is_witness)
+    return refuse("a witness stores no records and needs one process; omit --processes");
+  return done{};
+}
+
 }  // namespace
+
+int fail_start(const run_options& options, const std::string& error, int exit_code) {
+  if (options.on_failure) options.on_failure(error);
+  return report_failure(error, exit_code);
+}
 
 int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& config,
                         const run_options& options) {
-  if (!options.node.empty() && config.find_node(options.node) == nullptr)
-    return usage_error(unknown_node_message(config, options.node));
-  if (options.node.empty())
-    if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
-  for (const auto& service : config.services)
-    if (service.addresses && options.processes > 1)
-      return usage_error("the virtual addresses of " + service.name +
-                         " need one process per network interface; run without --processes");
-  for (const auto& node : config.nodes)
-    if (options.node.empty() || options.node == node.name)
-      if (auto valid = validate_client_ports(config, node); !valid)
-        return usage_error(valid.error().text);
-  if (options.processes > 1 && config.find_node(options.node)->is_witness)
-    return usage_error("a witness stores no records and needs one process; omit --processes");
+  if (const auto valid = check_process(config, options); !valid)
+    return fail_start(options, valid.error().text, exit_usage);
   process_owner owner{options};
   const auto code = run_owned_nodes(owner, assemble, config, options);
-  return code ? *code : report_failure(code.error().text);
+  return code ? *code : fail_start(options, code.error().text, exit_failed);
 }
 
 int run_nodes(const app_factory& make_app, const cluster_config& config,

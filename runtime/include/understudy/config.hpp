@@ -270,18 +270,9 @@ struct config_schema {
   std::map<std::string, std::string> unpartitionable{};
   /// The additional top-level keys of the file, which `read_tables` reads.
   std::vector<std::string> tables{};
-  /// Checks the program against the encoded schema catalog of the cluster view from which a node is
-  /// about to start. May be null.
-  std::function<status(std::string_view catalog)> check_schemas{};
   /// Reads the application's own tables from the root table, after the standard tables have been
   /// read. Throws config_error for an invalid value. May be null.
   std::function<void(const toml_reader&, const cluster_config&)> read_tables{};
-  /// Checks that the first node of a configuration could start with the cluster's settings. May be
-  /// null.
-  std::function<status(const cluster_config&)> check_start{};
-  /// True if the node starts with the settings of its own file when it cannot start with those of
-  /// the cluster. It could otherwise never run, and apply its file.
-  bool falls_back_to_file = false;
 };
 
 /// Reads and validates the configuration file at the path `file`.

@@ -121,6 +121,26 @@ finding restart_needed(const node_names& nodes, const std::string& key, std::siz
   return {finding_code::restart_needed, nodes, reason, next_step, {key, further}};
 }
 
+finding start_failed(const node_names& nodes, const std::string& error) {
+  const auto reason =
+      fmt::format("{} could not start with the cluster's settings, and {} own file: {}",
+                  join_names(nodes), agree(nodes, "runs with its", "run with their"), error);
+  const auto next_step =
+      fmt::format("correct the settings with `settings apply`; if they are right, restart {}",
+                  join_names(nodes));
+  return {finding_code::start_failed, nodes, reason, next_step, {error}};
+}
+
+finding file_differs(const node_names& nodes, const std::string& keys) {
+  const auto reason = fmt::format("the {} of {} {} from the cluster's settings in {}",
+                                  agree(nodes, "file", "files"), join_names(nodes),
+                                  agree(nodes, "differs", "differ"), keys);
+  const auto* next_step =
+      "finish the rollout; if the cluster's settings are wrong, run `settings apply` with the "
+      "right file";
+  return {finding_code::file_differs, nodes, reason, next_step, {keys}};
+}
+
 finding services_not_added(const node_names& nodes, const std::string& additions,
                            const std::string& cause, const std::string& next_step) {
   const auto reason = fmt::format("{} cannot add {} new {} to the cluster: {}", join_names(nodes),

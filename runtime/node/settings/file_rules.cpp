@@ -1,57 +1,52 @@
 #include "runtime/node/settings/file_rules.hpp"
 
+#include "runtime/config_file/setting_table.hpp"
 #include "runtime/config_file/shared_settings.hpp"
-
-#include <algorithm>
 
 namespace understudy {
 
-namespace {
-
-/// Returns true if the key decides the format of a service's files.
-bool is_format_key(const settings_difference& change) {
-  const auto& key = change.key;
-  return key.starts_with("service.") &&
-         (key.ends_with(".replication") || key.ends_with(".partitions") || key.ends_with(".state"));
+settings_source choose_source(const file_facts& file) {
+  if (!file.refusal.empty() || file.equals_stored_settings) return settings_source::stored;
+  const bool takes_file =
+      file.age == file_age::is_new ? !file.has_file_failed : file.has_stored_failed;
+  return takes_file ? settings_source::file : settings_source::stored;
 }
 
-/// Returns false if a service needs other files, or if this program cannot parse both texts.
-bool has_same_format(const std::string& stored, const std::string& file) {
-  auto before = parse_shared_settings(stored);
-  auto after = parse_shared_settings(file);
-  if (!before || !after) return false;
-  return std::ranges::all_of(before->services, [&](const service_config& each) {
-    const auto* other = after->find_service(each.name);
-    return other != nullptr && has_same_layout(each, *other) && each.state == other->state;
-  });
-}
+file_step next_file_step(const file_facts& file, const running_facts& node) {
+  const bool has_started_with_file = node.source == settings_source::file;
+  if (has_started_with_file && file.has_stored_failed) return file_step::report_fallback;
+  if (file.age == file_age::not_applied) return file_step::none;
+  if (file.has_file_failed) return file_step::report_refusal;
 
-bool may_weaken_access(const settings_difference& change) {
-  if (change.key == "cluster.insecure") return change.after == "true";
-  if (change.key == "cluster.users") return change.after.empty();
-  return change.key == "cluster.anonymous";
-}
+  if (file.age == file_age::is_new) {
+    if (!file.refusal.empty())
+      return has_started_with_file ? file_step::restart : file_step::report_refusal;
+    const bool runs_file =
+        has_started_with_file || (file.equals_stored_settings && !node.needs_restart);
+    if (!runs_file) return file_step::restart;
+    return node.has_started ? file_step::commit : file_step::await_start;
+  }
 
-}  // namespace
-
-file_step next_file_step(const file_facts& file) {
-  if (file.has_changed() && file.hash != file.last_hash_of_cluster) return file_step::commit;
-  if (file.hash != file.last_hash_of_node) return file_step::record;
-  if (file.equals_stored_settings && file.needs_restart) return file_step::restart;
+  if (file.age == file_age::unrecorded) return file_step::record;
+  if (file.equals_stored_settings && node.needs_restart) return file_step::restart;
   return file_step::none;
 }
 
-// Compares the texts, because this version of the program may be unable to parse `stored`.
-status check_start_with_file(const std::string& stored, const std::string& file,
-                             bool has_file_changed) {
-  const bool keeps_format = has_same_format(stored, file);  // A text may spell out a default.
+status check_file_fits_data(const std::string& stored, const std::string& file) {
+  if (const auto checked = check_settings_change(stored, file); !checked) return checked.error();
+
+  // That check passes any file if it cannot parse `stored`. The texts must then agree.
+  const bool is_checked = static_cast<bool>(parse_shared_settings(stored));
   for (const auto& each : compare_settings(stored, file)) {
-    const bool changes_format = is_format_key(each) && !keeps_format;
-    // An old file must not undo a later change that has made the access stricter.
-    const bool weakens_access = may_weaken_access(each) && !has_file_changed;
-    if (each.key == "cluster.name" || changes_format || weakens_access)
+    const auto* row = find_setting(each.key);
+    if (row == nullptr) continue;
+    if (!is_checked && row->effect == takes_effect::never)
+      return failure{errc::invalid_config, each.key + " cannot change in this cluster"};
+    if (row->name == "state" && each.before == "\"rocksdb\"")
       return failure{errc::invalid_config,
-                     "the node cannot use its own file instead, which differs in " + each.key};
+                     each.key +
+                         " cannot leave \"rocksdb\" by a file, because the snapshots contain no "
+                         "records; keep the value, or see docs/operate/sizing.md"};
   }
   return done{};
 }

@@ -1,7 +1,14 @@
 #pragma once
-/// The rules of `run --apply-settings`: what a node does with the shared settings of its own file.
-/// Only a *change* of a file is committed, so that a restart or a join with an old file undoes
-/// nothing. All functions are pure.
+/// The rules for the shared settings in a node's own file: when the node runs them, and when the
+/// cluster stores them. All functions are pure.
+///
+/// A node runs a file before the cluster stores it, so that a bad file harms only that node. After
+/// a failed start, the node takes the other source of settings, and commits nothing by that.
+///
+/// With `--apply-settings`, only a *new* file is committed, which differs from two hashes in the
+/// view. That of the cluster's last file protects a `settings apply` from the nodes that get the
+/// same file later. That of the node's own last file protects a rollout: node c has committed the
+/// new file, and node a restarts with the old one, which would otherwise look like a rollback.
 
 #include <understudy/error.hpp>
 
@@ -10,41 +17,69 @@
 
 namespace understudy {
 
-/// The hashes are those of hash_settings().
-struct file_facts {
-  std::uint64_t hash = 0;
-  std::uint64_t last_hash_of_node = 0;     ///< 0 if the node has joined, and recorded no file yet.
-  std::uint64_t last_hash_of_cluster = 0;  ///< Of the last file that any node has committed.
-  bool equals_stored_settings = false;
-  bool needs_restart = false;  ///< True if the node runs with other settings than the stored ones.
-  /// True if the node has started without a stored view. It may be a new machine from an old image.
-  bool has_empty_disk = false;
+enum class settings_source {
+  stored,  ///< The settings in the cluster view.
+  file
+};
 
-  bool has_changed() const {
-    return !has_empty_disk && last_hash_of_node != 0 && hash != last_hash_of_node;
-  }
+/// How a node's file relates to the files that the view has recorded.
+enum class file_age {
+  not_applied,  ///< The node runs without `--apply-settings`.
+  recorded,     ///< The view has the file's hash for this node.
+  unrecorded,   ///< The node has joined or lost its disk, or another node has committed the file.
+  is_new,       ///< The file has changed, and is not the cluster's last file. Or it is invalid.
+};
+
+struct file_facts {
+  file_age age = file_age::not_applied;
+  /// Why the node must not run the file, or empty.
+  std::string refusal = {};
+  bool equals_stored_settings = false;
+  bool has_file_failed = false;    ///< True if the previous start has failed with the file.
+  bool has_stored_failed = false;  ///< Likewise, with the settings that are stored now.
+};
+
+/// The facts about a node that runs.
+struct running_facts {
+  settings_source source = settings_source::stored;
+  bool needs_restart = false;  ///< True if a restart would bring other, stored settings.
+  bool has_started = false;    ///< True if the replicas are open, and the actors run.
 };
 
 enum class file_step {
-  commit,   ///< Replaces the stored settings by the file, and records the hash.
-  record,   ///< Only records the hash.
-  restart,  ///< Starts the node again.
+  await_start,      ///< Waits until the node has started with the file.
+  commit,           ///< Replaces the stored settings by the file, and records the hash.
+  record,           ///< Only records the hash.
+  restart,          ///< Starts the node again.
+  report_refusal,   ///< Serves with the stored settings, and says why not with the file.
+  report_fallback,  ///< Serves with the file, and says why not with the stored settings.
   none
 };
 
-/// Returns the step of the first row that applies:
-///
-/// | the file                                              | example                 | step    |
-/// |-------------------------------------------------------|-------------------------|---------|
-/// | has changed, and is not the cluster's last file       | a rollout or a rollback | commit  |
-/// | is not recorded for this node                         | a later pod, or a join  | record  |
-/// | equals the stored settings, but the node runs others  | after either commit     | restart |
-/// | any other                                             | a plain restart         | none    |
-file_step next_file_step(const file_facts& file);
+/// Returns the settings with which a node starts: the file if it is new, and otherwise the stored
+/// settings. If the previous start has failed with those, returns the other source. Never returns a
+/// file that is refused, or that would change nothing.
+settings_source choose_source(const file_facts& file);
 
-/// Checks that a node that cannot start with the settings `stored` may use `file` instead. The
-/// error names the key that forbids it. `has_file_changed` is file_facts::has_changed().
-status check_start_with_file(const std::string& stored, const std::string& file,
-                             bool has_file_changed);
+/// Returns the step of the first row that applies to a running node:
+///
+/// | the file                                   | example                      | step            |
+/// |--------------------------------------------|------------------------------|-----------------|
+/// | runs, because the stored settings failed   | after a bad `settings apply` | report_fallback |
+/// | is not applied                             |                              | none            |
+/// | has failed                                 | a database that is missing   | report_refusal  |
+/// | is new and refused, but runs               | a node has left meanwhile    | restart         |
+/// | is new and refused                         | a typing error               | report_refusal  |
+/// | is new, and does not run                   | a node has joined meanwhile  | restart         |
+/// | is new, and the start has not finished     | an actor that fails          | await_start     |
+/// | is new                                     | a rollout or a rollback      | commit          |
+/// | is not recorded for this node              | a later pod, or a join       | record          |
+/// | is stored, but the node runs other values  | after a rollback elsewhere   | restart         |
+/// | any other                                  | a plain restart              | none            |
+file_step next_file_step(const file_facts& file, const running_facts& node);
+
+/// Checks that a node could run the settings `file` on the data of a cluster with the settings
+/// `stored`, which this version of the program need not be able to parse.
+status check_file_fits_data(const std::string& stored, const std::string& file);
 
 }  // namespace understudy

@@ -19,6 +19,26 @@ bool is_used_by(const cluster_config& node, const std::string& key) {
   return !key.starts_with("singleton.") || node.find_singleton(name) != nullptr;
 }
 
+/// Returns the plan of `started`. A test may have filled in the configuration without one.
+start_plan plan_of(const cluster_config& started) {
+  if (const auto& plan = origin_of(started).plan) return *plan;
+  if (started.is_received()) return {.source = settings_source::stored, .has_empty_disk = false};
+  return {};
+}
+
+bool has_plain_port_beyond_loopback(const cluster_config& config) {
+  const auto is_exposed = [](const endpoint& port) {
+    return port.port != 0 && !port.is_loopback();
+  };
+  const auto has_exposed_port = [&](const node_config& node) {
+    return is_exposed(node.admin) || std::ranges::any_of(node.frontends, [&](const auto& each) {
+             return is_exposed(each.second);
+           });
+  };
+  return config.insecure && !config.uses_tls() &&
+         std::ranges::any_of(config.nodes, has_exposed_port);
+}
+
 }  // namespace
 
 bool needs_new_files(const service_config& started, const cluster_config& next) {
@@ -29,22 +49,41 @@ bool needs_new_files(const service_config& started, const cluster_config& next) 
 node_settings::node_settings(cluster_config started, understudy::repair repair,
                              std::shared_ptr<user_directory> users, std::shared_ptr<log_sink> log)
     : started_(std::move(started)),
+      plan_(plan_of(started_)),
       repair_(std::move(repair)),
       users_(std::move(users)),
       log_(std::move(log)),
       snapshot_rate_(started_.log.snapshot_rate),
       move_rate_(started_.moves.bytes_per_second),
+      file_access_(plan_.file_access),
+      awaits_insecure_(plan_.source == settings_source::file &&
+                       has_plain_port_beyond_loopback(started_)),
       current_(std::make_shared<const snapshot>(
           snapshot{{origin_of(started_).shared_settings}, {}, started_})) {
+  step = plan_.record ? file_step::await_start : file_step::none;
+  is_recording_start = plan_.has_other_source && !plan_.record->is_proven;
+
+  // The cluster exists, and its rules may be stricter than those with which the node has started.
+  if (plan_.record && file_access_) {
+    users_->await_cluster(user_role::none);
+    return;
+  }
+
   // Until the node has a view, its own users file decides who may run `init`. That file may be old,
   // but the node serves no data meanwhile, and follow() cancels the requests whose rights have
   // ended. A node with a stored view ignores the file's users, and waits for the cluster's.
-  auto own = user_table::parse(origin_of(started_).file_users, started_.users,
-                               anonymous_role_of(started_));
-  if (own && (started_.users.empty() || !origin_of(started_).has_stored_view))
+  const auto anonymous = anonymous_role_of(started_);
+  auto own = user_table::parse(origin_of(started_).file_users, started_.users, anonymous);
+  if (own && (started_.users.empty() || plan_.has_empty_disk))
     users_->replace(std::move(*own));
   else
-    users_->await_cluster(anonymous_role_of(started_));
+    users_->await_cluster(anonymous);
+}
+
+bool node_settings::runs_unstored_file() const {
+  const auto now = step.load();
+  return plan_.source == settings_source::file && now != file_step::none &&
+         now != file_step::record;
 }
 
 std::shared_ptr<const node_settings::snapshot> node_settings::current() const {
@@ -65,15 +104,8 @@ void node_settings::follow(const cluster_view& view) {
   next.settings = shared.settings;
   next.users = shared.users;
   adopt_settings(next);
+  adopt_access(next);
   has_followed_ = true;
-
-  // The users come after the settings, which decide the role of anonymous clients.
-  auto table =
-      user_table::parse(next.users.text, "the cluster's users", anonymous_role_of(next.parsed));
-  if (table)
-    users_->adopt_from_cluster(std::move(*table));
-  else
-    log_->write(severity::error, "users_rejected", {{"reason", table.error().text}});
   const std::lock_guard lock{mutex_};
   current_ = std::make_shared<const snapshot>(std::move(next));
 }
@@ -103,12 +135,36 @@ void node_settings::adopt_settings(snapshot& next) {
 
   // The node cannot wait for the operator's restart if it has guessed the settings from its file,
   // or if its replicas have the wrong files.
-  const bool has_guessed_wrong =
-      !has_followed_ && !origin_of(started_).has_stored_view && !differences.empty();
+  const bool has_guessed_wrong = !has_followed_ && plan_.has_empty_disk && !differences.empty();
   const bool has_wrong_files = std::ranges::any_of(
       started_.services,
       [&next](const service_config& each) { return needs_new_files(each, next.parsed); });
   if (has_guessed_wrong || has_wrong_files) next.needs_new_start = true;
+}
+
+/// Applies the access rules and the users of `next`.
+void node_settings::adopt_access(snapshot& next) {
+  const auto stored = access_rules_of(next.settings.text);
+  const auto rules = file_access_ ? stricter_of(stored, *file_access_) : stored;
+  if (rules == stored) file_access_.reset();
+  if (stored.allows_plain_text) awaits_insecure_ = false;
+  next.parsed.http_hosts = rules.http_hosts;
+  next.parsed.http_origins = rules.http_origins;
+  // A node that knew no cluster has only guessed its rules, which the next start corrects.
+  if (file_access_ && !plan_.record) next.needs_new_start = true;
+
+  auto table = user_table::parse(next.users.text, "the cluster's users", rules.anonymous);
+  if (!table) {
+    log_->write(severity::error, "users_rejected", {{"reason", table.error().text}});
+    return;
+  }
+  const bool awaits_first_users = rules.anonymous < stored.anonymous && table->users().empty();
+  if (awaits_insecure_)
+    users_->adopt_from_cluster(user_table::pending(user_role::none));
+  else if (awaits_first_users)
+    users_->adopt_from_cluster(user_table::pending(rules.anonymous));
+  else
+    users_->adopt_from_cluster(std::move(*table));
 }
 
 }  // namespace understudy

@@ -8,13 +8,20 @@
 /// The exception is a node that had to start from its own file, because it had no stored view and
 /// reached no other node. If the cluster then turns out to have other settings, the node must not
 /// continue: with `partitions = 1` beside nodes with 12, it would never find its groups.
+///
+/// A node that runs a file which the cluster has not stored allows only what both allow. Suppose
+/// that a new file adds users, and moves `admin` off loopback. Under the stored rules, anybody who
+/// reached the new address before the commit could make themselves the only operator. The file's
+/// rules therefore hold beside the cluster's, until those have once been at least as strict.
 
 #include <understudy/config.hpp>
 
 #include "runtime/config_file/live_rate.hpp"
 #include "runtime/node/settings/repair.hpp"
+#include "runtime/node/settings/start_plan.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -29,7 +36,8 @@ class node_settings {
   struct snapshot {
     versioned_text settings;
     versioned_text users;
-    /// The newest settings that this version of the program can parse.
+    /// The newest settings that this version of the program can parse, with the hosts and origins
+    /// that the node accepts.
     cluster_config parsed;
     /// The keys that differ from the node's start, and take effect only at a start.
     std::vector<std::string> restart_keys = {};
@@ -48,6 +56,12 @@ class node_settings {
 
   /// Returns the configuration that holds for the keys that take effect only at a start.
   const cluster_config& started() const { return started_; }
+  const start_plan& plan() const { return plan_; }
+  /// Returns true while the rules of the node's file refuse what those of the cluster would allow.
+  bool is_restricted_by_file() const { return file_access_.has_value(); }
+  /// Returns true while the node runs settings that the cluster has not stored, and may never
+  /// store.
+  bool runs_unstored_file() const;
   const understudy::repair& repair() const { return repair_; }
   const live_rate& snapshot_rate() const { return snapshot_rate_; }
   const live_rate& move_rate() const { return move_rate_; }
@@ -56,18 +70,26 @@ class node_settings {
   std::function<void()> start_again;
   /// Checks a change against the view and the program. Set before any actor starts.
   std::function<status(const cluster_view&, const versioned_text&, bool allows_new_tables)> check;
-  std::optional<result<std::string>> file_to_apply;  ///< See run_options::file_to_apply.
-  bool is_file_pending = false;  ///< True while the view has another hash for the node's file.
+  /// What the settings agent does with the node's file.
+  std::atomic<file_step> step;
+  /// True until the success of the start is on the disk. The node is not ready before, or the next
+  /// restart could take this start for a failed one, and choose the other source.
+  std::atomic<bool> is_recording_start;
 
  private:
   void adopt_settings(snapshot& next);
+  void adopt_access(snapshot& next);
 
   const cluster_config started_;
+  const start_plan plan_;
   const understudy::repair repair_;
   std::shared_ptr<user_directory> users_;
   std::shared_ptr<log_sink> log_;
   live_rate snapshot_rate_;
   live_rate move_rate_;
+  std::optional<access_rules> file_access_;
+  /// True while the node's file allows plain text beyond loopback, and the cluster never has.
+  bool awaits_insecure_;
   bool has_followed_ = false;
   std::uint64_t followed_version_ = 0;
   mutable std::mutex mutex_;  ///< Guards `current_`.

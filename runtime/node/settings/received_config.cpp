@@ -13,7 +13,6 @@
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
-#include "runtime/node/settings/file_rules.hpp"
 
 #include <algorithm>
 #include <charconv>
@@ -45,9 +44,11 @@ toml::table own_node_table(const own_settings& own) {
 }
 
 /// Turns "FILE:LINE: node.KEY: problem" into "--KEY: problem", because the node has no such file.
-failure without_position(const config_error& error) {
+/// `file` is the path of the shared settings, or empty if they are the cluster's.
+failure without_position(const config_error& error, const std::string& file = {}) {
   std::string text = error.what();
   text.erase(0, text.find(": ") + 2);
+  if (!file.empty()) return {errc::invalid_config, file + ": " + text};
   if (!text.starts_with("node."))
     return {errc::invalid_config,
             received_file + ": " + text + "; change the cluster's settings with `settings apply`"};
@@ -138,11 +139,9 @@ result<node_config> read_own_node(const own_settings& own, const config_schema& 
   }
 }
 
-/// Returns the configuration of the node `own` with the shared settings `settings`.
-static result<cluster_config> config_with_settings(const std::string& settings,
-                                                   const cluster_view& view,
-                                                   const own_settings& own,
-                                                   const config_schema& schema) {
+result<cluster_config> received_config(const cluster_view& view, const own_settings& own,
+                                       const config_schema& schema, settings_source source) {
+  const auto settings = with_new_groups(view, own.file_settings, schema);
   try {
     // Assemble a file from the shared settings and the node's own table.
     auto table = toml::parse(settings);
@@ -163,15 +162,12 @@ static result<cluster_config> config_with_settings(const std::string& settings,
     if (!own.file.empty()) config.file = own.file;
     edit_origin(config) = {.shared_settings = settings,
                            .file_settings = own.file_settings,
-                           .has_stored_view = true,
                            .is_received = true,
                            .seeds = own.seeds};
     config.nodes.front().is_witness = own.is_witness;
 
-    // The program reads its own tables and makes its own checks last.
+    // The program reads its own tables last.
     if (schema.read_tables) schema.read_tables(root, config);
-    if (schema.check_start)
-      if (const auto valid = schema.check_start(config); !valid) return valid.error();
     if (own.cluster.empty() || own.cluster == config.name) return config;
     return failure{errc::invalid_config, "the data directory belongs to cluster " + config.name +
                                              ", not " + own.cluster +
@@ -179,29 +175,8 @@ static result<cluster_config> config_with_settings(const std::string& settings,
   } catch (const toml::parse_error&) {
     return failure{errc::corrupted, received_file + " are not valid TOML"};
   } catch (const config_error& error) {
-    return without_position(error);
+    return without_position(error, source == settings_source::file ? own.file : "");
   }
-}
-
-result<cluster_config> received_config(const cluster_view& view, const own_settings& own,
-                                       const config_schema& schema) {
-  if (schema.check_schemas)
-    if (const auto valid = schema.check_schemas(view.schemas.get()); !valid) return valid.error();
-  const auto stored = with_new_groups(view, own.file_settings, schema);
-  auto config = config_with_settings(stored, view, own, schema);
-  if (config || !schema.falls_back_to_file) return config;
-
-  // The node cannot start with the stored settings. It may use its own file instead, unless that
-  // would endanger the data or the access rules.
-  const auto file = with_removed_services(own.file_settings, stored);
-  auto fallback = config_with_settings(file, view, own, schema);
-  if (!fallback) return config;
-  const auto* known = view.find(node_id_of(own.name));
-  const file_facts facts{hash_settings(own.file_settings), known != nullptr ? known->file_hash : 0};
-  if (const auto allowed = check_start_with_file(stored, file, facts.has_changed()); !allowed)
-    return failure{config.error().code, config.error().text + "; " + allowed.error().text};
-  edit_origin(*fallback).stored_settings_error = config.error().text;
-  return fallback;
 }
 
 result<cluster_config> config_for_command(const cluster_view& view, const config_schema& schema) {
@@ -213,7 +188,8 @@ result<cluster_config> config_for_command(const cluster_view& view, const config
 }
 
 status check_nodes_could_start(cluster_view view, const std::string& settings, bool uses_tls,
-                               const config_schema& schema) {
+                               const config_schema& schema,
+                               const std::function<status(const cluster_config&)>& check_node) {
   view.settings.text = settings;
   for (const auto& each : view.nodes) {
     // Describe the node as it would itself. The view lacks its local paths, so stand-ins do.
@@ -224,10 +200,11 @@ status check_nodes_could_start(cluster_view view, const std::string& settings, b
       if (each.frontends.contains(key)) own.keys[key] = each.frontends.at(key);
     own.is_witness = each.is_witness;
     if (uses_tls) own.keys["tls"] = "unused";
-    if (const auto config = received_config(view, own, schema); !config)
+    const auto config = received_config(view, own, schema);
+    if (const auto valid = config ? check_node(*config) : config.error(); !valid)
       return failure{
           errc::invalid_config,
-          "node " + each.name + " could not start with this file: " + config.error().text};
+          "node " + each.name + " could not start with this file: " + valid.error().text};
   }
   return done{};
 }

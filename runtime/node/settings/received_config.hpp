@@ -6,7 +6,9 @@
 #include <understudy/config.hpp>
 
 #include "runtime/node/cluster/cluster_view.hpp"
+#include "runtime/node/settings/file_rules.hpp"
 
+#include <functional>
 #include <map>
 #include <string>
 
@@ -34,16 +36,18 @@ result<node_config> read_own_node(const own_settings& own, const config_schema& 
 
 /// Returns the configuration of the node `own` in the cluster that `view` describes. The local node
 /// is the first of `nodes`. Ignores the tables that `schema` lacks, and takes a new service or
-/// singleton from the node's file. See also config_schema::falls_back_to_file.
+/// singleton from the node's file. `source` says where an error should send the operator.
 result<cluster_config> received_config(const cluster_view& view, const own_settings& own,
-                                       const config_schema& schema);
+                                       const config_schema& schema,
+                                       settings_source source = settings_source::stored);
 
 /// Like received_config(), for a command that runs no node. The result has one stand-in node.
 result<cluster_config> config_for_command(const cluster_view& view, const config_schema& schema);
 
-/// Checks that each node of `view` could start with `settings`. Some rules depend on a node's
-/// addresses, such as the need for `users`.
+/// Checks that each node of `view` would accept `settings`, and that `check_node` accepts the
+/// node's configuration. Some rules depend on a node's addresses, such as the need for `users`.
 status check_nodes_could_start(cluster_view view, const std::string& settings, bool uses_tls,
-                               const config_schema& schema);
+                               const config_schema& schema,
+                               const std::function<status(const cluster_config&)>& check_node);
 
 }  // namespace understudy

@@ -484,43 +484,6 @@ TEST_F(ReceivedConfig, TakesOnlyAnUnknownServiceFromTheNodesFile) {
   EXPECT_EQ(config->find_service("shop")->partitions, 2u);
 }
 
-TEST_F(ReceivedConfig, FallsBackToAFileThatTheNodeApplies) {
-  auto with_file = own;
-  with_file.file_settings = view.settings.text + "[shop]\nlimit = 2\n";
-  config_schema program{.services = {"kv"}, .frontend_keys = {}, .tables = {"shop"}};
-  program.read_tables = [](const toml_reader& file, auto&) {
-    file.table("shop")->allow_only({"limit"});
-  };
-  view.settings.text += "[shop]\nkey_of_another_version = 1\n";
-  EXPECT_FALSE(received_config(view, with_file, program));
-  program.falls_back_to_file = true;
-  auto config = received_config(view, with_file, program);
-  ASSERT_TRUE(config) << config.error().text;
-  EXPECT_THAT(origin_of(*config).shared_settings, HasSubstr("limit = 2"));
-  EXPECT_THAT(origin_of(*config).stored_settings_error, HasSubstr("key_of_another_version"));
-}
-
-TEST(FileRules, CommitOnlyAChangeOfTheNodesFile) {
-  constexpr std::uint64_t old_file = 1, new_file = 2;
-  EXPECT_EQ(next_file_step({new_file, old_file, old_file}), file_step::commit);
-  EXPECT_EQ(next_file_step({new_file, old_file, new_file}), file_step::record);
-  EXPECT_EQ(next_file_step({old_file, 0, new_file}), file_step::record) << "a join";
-  EXPECT_EQ(next_file_step({old_file, old_file, new_file, false, true}), file_step::none);
-  EXPECT_EQ(next_file_step({old_file, old_file, old_file, true, true}), file_step::restart);
-}
-
-TEST(FileRules, KeepTheFormatAndTheAccessAtAStartWithTheFile) {
-  const std::string stored = "cluster.users = 'u'\nservice.kv.replicas = 3\n";
-  EXPECT_TRUE(check_start_with_file(stored, stored + "timing.phi_threshold = 3", false));
-  for (const auto* key : {"partitions = 2", "state = 'rocksdb'", "replication = 'leaderless'"})
-    EXPECT_FALSE(check_start_with_file(stored, stored + "service.kv." + key, true)) << key;
-  for (const auto& weaker : {stored + "cluster.insecure = true",
-                             stored + "cluster.anonymous = 'write'", std::string{}}) {
-    EXPECT_FALSE(check_start_with_file(stored, weaker, false)) << weaker;
-    EXPECT_TRUE(check_start_with_file(stored, weaker, true)) << weaker;
-  }
-}
-
 TEST_F(ReceivedConfig, IgnoresTheRemovedKeyExistingOnlyInStoredSettings) {
   const std::string head = "[service.kv]\n[cluster]\nname = 'demo'\n";
   const std::string node = "[[node]]\nname = 'a'\naddress = '127.0.0.1:1'\ndata = 'a'";

@@ -79,10 +79,14 @@ class Scenario:
         wait_until(f"the status has the finding {code}", lambda: f'"code":"{code}"' in self._attempt(self._command("status --json"))[1],
                    interval=2)
 
-    def _replace_pod(self, name, script):
+    def _await_new_pod(self, name, script):
+        """Runs the script, and waits until a new pod with this name is ready."""
         old, _ = self._pod(name)
         self.shell(script)
         wait_until(f"{name} is replaced", lambda: (pod := self._pod(name))[0] != old and pod[1], interval=2)
+
+    def _replace_pod(self, name, script):
+        self._await_new_pod(name, script)
         self._wait_for_finding("ok")
 
     def _expect_setting(self, text, is_set=True):
@@ -157,7 +161,21 @@ class Scenario:
             before = self.shell(count)
             self.shell(f"kubectl -n shop exec {name} -- sh -c 'kill 1'")
             wait_until(f"{name} is ready again", lambda: self.shell(count) != before and self._pod(name)[1], interval=2)
+        step("deleting those two pods, which return with the mistyped key")
+        for name in ("orders-1", "orders-0"):
+            self._await_new_pod(name, f"kubectl -n shop delete pod/{name}")
+        expect(not self._pod("orders-2")[1], "no pod stops the rollout")
         self.shell(guide("backup"))
+        self._change("helm rollback orders -n shop")
+
+    def roll_back_from_rocksdb(self):
+        step("switching to RocksDB")
+        self._change(f"""{UPGRADE} --set 'config=[service.orders]\nstate = "rocksdb"\n[log]\nsnapshot_bytes = 65536'""")
+        step("rolling back from RocksDB, and deleting another pod")
+        self.shell("helm rollback orders -n shop")
+        self._wait_for_finding("services_not_added")
+        self._await_new_pod("orders-1", "kubectl -n shop delete pod/orders-1")
+        self._expect_setting("rocksdb")
         self._change("helm rollback orders -n shop")
 
     def fail_upgrade(self):
@@ -278,6 +296,7 @@ def check_chart(archives, work, context, load_image):
             scenario.scale()
             scenario.grow_volumes()
             scenario.apply_manifest()
+            scenario.roll_back_from_rocksdb()
         scenario.restore()
         scenario.install_kv()
         scenario.shell("kubectl delete namespace shop clients --wait=false")

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks with real processes that a bad change of the settings can be undone, and that a pause ends no `--stop-wait`.
 
-Usage: undo_test.py KV_PROGRAM [TEST...]
+Usage: undo_test.py KV_PROGRAM WORKERS_PROGRAM [TEST...]
 """
 
 import os
@@ -16,7 +16,7 @@ sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
 from cluster import PATIENCE_S, Cluster
 
-PROGRAM = sys.argv.pop(1)
+PROGRAM, WORKERS = sys.argv.pop(1), sys.argv.pop(1)
 SETTINGS = 'profile = "lan"\ninsecure = true\n[service.kv]'
 ADDRESS = '[service.kv]\nfailover = "active-passive"\naddresses = ["10.9.9.9/24"]\ninterface = "missing0"\nreplication = "leader-follower"'
 
@@ -28,6 +28,10 @@ def restart(cluster, nodes, text):
     cluster.start(nodes, "--apply-settings")
 
 
+def redis(cluster, node, *command):
+    return subprocess.check_output(["redis-cli", "-p", str(cluster.redis_ports[node]), *command], text=True).strip()
+
+
 class Settings(unittest.TestCase):
     def test_a_dry_run_has_the_checks_of_a_start(self):
         with Cluster(PROGRAM, SETTINGS, "a") as cluster:
@@ -37,18 +41,78 @@ class Settings(unittest.TestCase):
             result = subprocess.run([cluster.program, "settings", "apply", "--dry-run", "--config", cluster.config], capture_output=True, text=True)
             self.assertIn("no client port of node a listens at 10.9.9.9", result.stderr)
 
-    def test_the_previous_file_brings_the_nodes_back(self):
+    def test_a_file_for_a_missing_interface_stops_only_its_rollout(self):
         with Cluster(PROGRAM, "auto_init = true\n" + SETTINGS, redis=True) as cluster:
             good = cluster.config.read_text().replace('redis = "127.0.0.1', 'redis = "0.0.0.0')
             restart(cluster, "abc", good)
             cluster.wait_until_ready()
             restart(cluster, "c", good.replace("[service.kv]", ADDRESS))
-            self.assertNotEqual(cluster.processes["c"].wait(PATIENCE_S), 0)
+            cluster.wait_until("the finding", lambda: "its start with the file has failed" in str(cluster.overview("a")))
+            self.assertNotIn("missing0", cluster.get("a", "/api/v1/settings"))
             restart(cluster, "bc", good)
             cluster.wait_until_ready()
             cluster.wait_until_healthy("a")
-            self.assertIn("c has started with the settings of cluster.toml", cluster.output("c"))
-            self.assertNotIn("missing0", cluster.get("c", "/api/v1/settings"))
+
+    def test_a_late_interface_lets_systemd_start_the_node_again(self):
+        with Cluster(PROGRAM, "auto_init = true\n" + SETTINGS.replace("[service.kv]", ADDRESS), "a", redis=True) as cluster:
+            text = cluster.config.read_text().replace('redis = "127.0.0.1', 'redis = "0.0.0.0').replace("missing0", "late0")
+            subprocess.run("ip link add late0 up type veth peer name late1".split(), check=True)
+            restart(cluster, "a", text)
+            cluster.wait_until_ready()
+            subprocess.run("ip link delete late0".split(), check=True)
+            restart(cluster, "a", text)
+            self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 1)
+
+    def test_a_rollback_from_rocksdb_is_refused(self):
+        with Cluster(PROGRAM, SETTINGS.replace("[service.kv]", "[log]\nsnapshot_bytes = 65536\n[service.kv]"), redis=True) as cluster:
+            memory = cluster.config.read_text()
+            rocks = memory.replace("[service.kv]", '[service.kv]\nstate = "rocksdb"')
+            for nodes, text in (("abc", memory), ("c", rocks), ("b", rocks), ("a", rocks)):
+                restart(cluster, nodes, text)
+                cluster.wait_until_ready()
+            for number in range(8):
+                self.assertEqual(redis(cluster, "a", "SET", f"key{number}", "v" * 50000), "OK")
+            cluster.wait_until("a snapshot", lambda: "snapshot_taken" in cluster.output("c"))
+
+            restart(cluster, "cb", memory)
+            cluster.wait_until("the finding", lambda: "b and c cannot add" in str(cluster.overview("a")))
+            cluster.wait_until("node b", lambda: cluster.get("b", "/readyz"))
+            self.assertEqual(redis(cluster, "b", "DBSIZE"), "8")
+
+            # The command asks for the change on purpose. A node then keeps its records until it is reset.
+            cluster.run("settings", "apply", "--config", cluster.config.name, check=True)
+            cluster.wait_until("the restart", lambda: "c keeps the records of kv in RocksDB" in cluster.output("c"))
+            cluster.wait_until_ready()
+            self.assertEqual(redis(cluster, "c", "DBSIZE"), "8")
+
+    def test_a_stranger_cannot_use_the_port_that_a_file_with_users_opens(self):
+        with Cluster(PROGRAM, SETTINGS) as cluster:
+            old = cluster.config.read_text()
+            secret = cluster.run(*"users add ann --role operate --file users.toml".split(), check=True).split()[-1]
+            new = old.replace("insecure", 'users = "users.toml"\ninsecure').replace('admin = "127.0.0.1', 'admin = "0.0.0.0')
+            restart(cluster, "abc", old)
+            cluster.wait_until_ready()
+            cluster.kill_all()
+
+            def stranger():
+                return cluster.request("a", "GET", "/api/v1/users")[0]
+
+            for text in (new.replace("profile", "profil"), new):
+                restart(cluster, "a", text)
+                self.assertIn(cluster.wait_until("the port", stranger), (401, 503))
+            cluster.start("bc")
+            cluster.wait_until_ready()
+            self.assertEqual(stranger(), 401)
+            self.assertEqual(cluster.request("a", "GET", "/api/v1/users", None, {"Authorization": "Bearer " + secret})[0], 200)
+
+            restart(cluster, "a", old)
+            cluster.wait_until("the rollback", lambda: stranger() == 200)
+
+    def test_a_node_without_a_file_compares_none(self):
+        with Cluster(WORKERS, "", "a", joiners="b") as cluster:
+            cluster.start("ab")
+            cluster.wait_until_healthy("b")
+            self.assertNotIn("differs", cluster.output("b"))
 
     def test_a_joining_node_only_records_its_file(self):
         with Cluster(PROGRAM, SETTINGS, "a", joiners="b") as cluster:
@@ -114,6 +178,6 @@ if not os.environ.get("UNDO_IS_ISOLATED"):
     unshare = ["unshare", "--map-root-user", "--net"]
     if subprocess.run([*unshare, "true"]).returncode != 0:
         sys.exit(77)  # Skips the test.
-    os.execvpe("unshare", [*unshare, sys.executable, sys.argv[0], PROGRAM, *sys.argv[1:]], {**os.environ, "UNDO_IS_ISOLATED": "1"})
+    os.execvpe("unshare", [*unshare, sys.executable, sys.argv[0], PROGRAM, WORKERS, *sys.argv[1:]], {**os.environ, "UNDO_IS_ISOLATED": "1"})
 subprocess.run("ip link set lo up".split(), check=True)
 unittest.main(warnings="ignore")

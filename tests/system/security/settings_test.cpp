@@ -153,8 +153,8 @@ TEST_F(SharedSettings, FollowAChangedFileWithApplySettings) {
   cluster.add_run_option("--apply-settings");
   add_to_file("[link]\nmax_inflight = 10000001");
   restart("c");
-  EXPECT_TRUE(cluster.logs("c starts again for the changed setting link.max_inflight", "c"));
-  EXPECT_THAT(cluster.output("c"), HasSubstr("result=ok action=apply-settings link.max_inflight"));
+  EXPECT_TRUE(cluster.logs("result=ok action=apply-settings link.max_inflight", "c"));
+  EXPECT_THAT(cluster.output("c"), testing::Not(HasSubstr("starts again")));
   EXPECT_TRUE(prints("status", ": a and b need a restart"));
   EXPECT_THAT(cluster.output("c"), testing::Not(HasSubstr("differs in link.max_inflight")));
 

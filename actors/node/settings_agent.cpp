@@ -1,0 +1,392 @@
+// The agent does two things side by side:
+//
+// 1. watch_start() asks the admin actor for snapshots until the start has succeeded and a leader is
+//    known, and keeps the record of the start up to date.
+// 2. check() runs after each new view and once per second, and takes the step that
+//    next_file_step() returns. It keeps no plan.
+//
+// A change of the settings is written to the audit log. An `action` is the text of such a line.
+
+#include "actors/node/settings_agent.hpp"
+
+#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/node/start_progress.hpp"
+#include "actors/replication/replica/replica_interface.hpp"
+#include "runtime/config_file/shared_settings.hpp"
+#include "runtime/node/controller_client.hpp"
+#include "runtime/node/findings/notices.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+#include "runtime/node/settings/shared_changes.hpp"
+#include "runtime/node/telemetry/audit.hpp"
+
+#include <caf/actor_system.hpp>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+namespace understudy {
+
+namespace {
+
+// These times follow no timing profile, because the profile may be the setting that is wrong.
+constexpr duration file_check_interval = std::chrono::seconds{1};
+constexpr duration start_poll_interval = std::chrono::milliseconds{50};
+/// How long a majority may lack its first leader. Each profile elects one in a part of that time.
+constexpr duration first_election_time_max = std::chrono::seconds{5};
+/// How long the report of another node's problem counts, so that two reports may be lost.
+constexpr duration problem_lifetime = 3 * file_check_interval;
+
+actor_key settings_agent_key() {
+  return actor_key_of("settings agent");
+}
+
+/// Returns the position of `node` in a rollout, which begins with the highest, as Kubernetes does.
+/// The processes of one machine share a position, because a probe may see any of them.
+std::pair<std::size_t, std::string> rollout_position(const peer& node) {
+  const auto& machine = node.host.empty() ? node.name : node.host;
+  return {machine.size(), machine};
+}
+
+class settings_agent final : public node_actor {
+ public:
+  settings_agent(caf::actor_config& config, node_ptr context, std::vector<std::string> actors)
+      : node_actor(config, std::move(context)), actors_(std::move(actors)) {}
+
+  const char* name() const override { return "settings agent"; }
+
+  void on_exit() override {
+    audit(audit_record::outcome::unknown);
+    node_actor::on_exit();
+  }
+
+ protected:
+  caf::behavior make_behavior() override {
+    register_as(settings_agent_key());
+    post(node().registry->find(partition_manager_key()), watch_view{handle()});
+    report_plan();
+    if (plan().record) {
+      watch_start();
+      after(first_election_time_max, [this] { settings().is_recording_start = false; });
+    }
+    tick();
+    dispatch_table table{
+        {on<message::SettingsProblem>([this](auto, const understudy::sender& from) {
+          if (node().view()->find(from.node) != nullptr) problems_heard_at_[from.node] = now();
+        })}};
+    return serve(std::move(table), {[this](const view_changed&) { check(); }});
+  }
+
+ private:
+  node_settings& settings() const { return *node().access.settings; }
+  const start_plan& plan() const { return settings().plan(); }
+
+  /// Logs `text`, which continues a sentence that begins with the node's name.
+  void report(const std::string& text) const {
+    node().ports.log->write(severity::event, node().name + " " + text);
+  }
+
+  void report_plan() const {
+    if (plan().record && plan().source == settings_source::file)
+      report("has started with the settings of " + settings().started().file);
+    for (const auto& each : plan().kept_in_rocksdb)
+      report("keeps the records of " + each +
+             " in RocksDB, although the settings say \"memory\"; reset the node to switch");
+  }
+
+  // -- The start
+
+  /// Takes snapshots until the start has succeeded and the node has seen a leader.
+  void watch_start() {
+    if (has_started() && has_seen_leader_) return;
+    // A start that takes long is no longer urgent, and a snapshot asks each replica.
+    const bool is_urgent = now() - started_at_ < first_election_time_max;
+    after(is_urgent ? start_poll_interval : file_check_interval, [this] { watch_start(); });
+
+    const auto admin = node().registry->find(admin_key());
+    if (!admin) return;
+    post(admin, node_snapshot_query{[this, self = handle()](const auto& snapshot) {
+           post(self, task{[this, snapshot] { on_snapshot(*snapshot); }});
+         }});
+  }
+
+  bool has_started() const { return progress_.state == start_progress::phase::started; }
+
+  void on_snapshot(const node_snapshot& snapshot) {
+    if (!has_started())
+      progress_ = assess_start(node(), snapshot, settings().started().services, actors_);
+
+    const auto election = assess_election(snapshot);
+    if (election == election_state::has_leader) has_seen_leader_ = true;
+    if (election != election_state::lacks_leader) leaderless_since_ = now();
+    if (now() - leaderless_since_ >= first_election_time_max) has_failed_election_ = true;
+    store_record();
+    check();
+  }
+
+  /// Returns the record that describes the start so far.
+  start_record current_record() const {
+    auto record = *plan().record;
+    if (has_failed_election_ && !has_seen_leader_) {
+      record.error = "a majority of the nodes ran, but elected no leader";
+    } else if (has_started()) {
+      record.is_proven = true;
+      record.is_finished = true;
+    } else if (progress_.state == start_progress::phase::failing && !record.is_proven) {
+      // With settings that have worked before, an actor fails for other reasons.
+      record.error = progress_.obstacle;
+    }
+    return record;
+  }
+
+  void store_record() {
+    const auto record = current_record();
+    if (is_storing_ || record == stored_record_.value_or(*plan().record)) return;
+    is_storing_ = true;
+    run_on_lane(
+        lane::bulk,
+        [disk = node().ports.disk, record] { return store_start_record(*disk, record); },
+        [this, record](const status& stored) {
+          // A full disk must not keep the node unready, so a failure only delays the next attempt.
+          settings().is_recording_start = false;
+          if (stored) stored_record_ = record;
+          after(stored ? duration{} : file_check_interval, [this] {
+            is_storing_ = false;
+            store_record();
+          });
+        });
+  }
+
+  // -- The file
+
+  void tick() {
+    check();
+    if (has_problem_) tell_peers_of_problem();
+    after(file_check_interval, [this] { tick(); });
+  }
+
+  void check() {
+    const auto view = node().view();
+    if (view->is_provisional || view->find(node().id) == nullptr || is_restarting_) return;
+    if (assessed_version_ != view->version) assess_file(*view);
+
+    // A restart helps only if it would bring other settings. That is not so while the newest view
+    // is not on the disk yet, or while a repair overrides the view's settings.
+    const auto current = settings().current();
+    const bool is_view_current = current->settings.text == view->settings.text;
+    const auto step = next_file_step(
+        facts_, {plan().source, is_view_current && !current->restart_keys.empty(), has_started()});
+    if (step == file_step::restart && !is_view_current) return;
+    take_step(step, *view);
+  }
+
+  void assess_file(const cluster_view& view) {
+    assessed_version_ = view.version;
+    facts_ = metadata::facts_about_file(plan(), view, node().id);
+    const auto& stored = view.settings.text;
+    differing_keys_ =
+        keys_of(compare_settings(stored, with_removed_services(plan().file.settings, stored)));
+    rejection_.clear();
+  }
+
+  void take_step(file_step step, const cluster_view& view) {
+    // A node that may have clients waits for its turn to restart, and is at rest until then.
+    if (step != file_step::restart) restart_wanted_since_.reset();
+    if (step == file_step::restart && may_have_clients_ && !has_turn_to_restart(view))
+      step = file_step::none;
+    settings().step = step;
+    has_problem_ = false;
+
+    switch (step) {
+      case file_step::await_start: return await_start(view);
+      case file_step::commit:
+      case file_step::record: return submit_file(view, step);
+      case file_step::restart: return start_again();
+      case file_step::report_refusal: return refuse_file(view, describe_refusal());
+      case file_step::report_fallback:
+        return report_problem(view, findings::start_failed({node().name}, describe_failure()));
+      case file_step::none: return report_differences();
+    }
+  }
+
+  std::string describe_failure() const {
+    const auto& error = plan().failed_start->error;
+    return error.empty() ? "the process ended before it had started; see its log" : error;
+  }
+
+  std::string describe_refusal() const {
+    if (!facts_.has_file_failed) return facts_.refusal;
+    return "its start with the file has failed: " + describe_failure();
+  }
+
+  void await_start(const cluster_view& view) {
+    if (progress_.state == start_progress::phase::failing)
+      refuse_file(view, progress_.obstacle);
+    else
+      stay_unready(not_added(progress_.obstacle, "wait, or see the node's log"));
+  }
+
+  /// Sends the file to the controller. The step `commit` makes the file the cluster's settings, and
+  /// the step `record` only stores its hash.
+  void submit_file(const cluster_view& view, file_step step) {
+    // The next view may remove the cause of a rejection, so the file is sent once for each view.
+    if (!rejection_.empty()) return refuse_file(view, rejection_);
+    stay_unready(not_added("the metadata group has not confirmed them yet",
+                           "wait, or start a majority of the nodes"));
+    if (is_sending_ || answered_version_ == view.version) return;
+
+    auto change = metadata::change_by_file(plan().file, view);
+    action_.clear();
+    if (step == file_step::record) {
+      change.settings.text.clear();
+      change.users.text.clear();
+    } else {
+      action_ =
+          "apply-settings " + describe_settings_change(view.settings.text, change.settings.text);
+      if (!change.users.text.empty()) action_ += " " + describe_users_change({}, change.users.text);
+    }
+
+    is_sending_ = true;
+    send_cluster_command(
+        node(), [&](auto command) { metadata::write_change(change, command.initUpdateShared()); },
+        [this, self = handle(), version = view.version](const auto& reply) {
+          const auto sent = reply ? status{understudy::done{}} : reply.error();
+          post(self, task{[this, version, sent] { on_reply(version, sent); }});
+        });
+  }
+
+  void on_reply(std::uint64_t version, const status& sent) {
+    is_sending_ = false;
+    if (!sent && !is_command_rejection(sent.error())) return;
+    answered_version_ = version;
+    // After a conflict, a newer view is on its way.
+    if (!sent && sent.error().code != errc::conflict && version == assessed_version_)
+      rejection_ = sent.error().text;
+  }
+
+  /// Returns true if this node may restart now, and keeps the time for which it has waited.
+  ///
+  /// One `settings apply` can ask all nodes to restart, which would stop the cluster if they did so
+  /// at once. Each node therefore waits for a time that grows with its position in the view. The
+  /// wait begins anew while another node is away.
+  bool has_turn_to_restart(const cluster_view& view) {
+    const bool is_any_away = std::ranges::any_of(view.nodes, [this](const peer& each) {
+      return each.id != node().id && !node().observed->links.is_running(each.id);
+    });
+    if (is_any_away || !restart_wanted_since_) restart_wanted_since_ = now();
+    const auto position = std::ranges::find(view.nodes, node().id, &peer::id) - view.nodes.begin();
+    return !is_any_away &&
+           now() - *restart_wanted_since_ >= position * 2 * node_departure::notice_time;
+  }
+
+  void start_again() {
+    is_restarting_ = true;
+    const auto& keys =
+        facts_.equals_stored_settings ? settings().current()->restart_keys : differing_keys_;
+    stay_unready(findings::restart_needed({node().name}, join_names(keys), /*further_keys=*/0));
+    report("starts again for the changed setting " + join_names(keys));
+    settings().start_again();
+  }
+
+  /// Tells the operator how the file of a node at rest differs from the cluster's settings.
+  void report_differences() {
+    audit(audit_record::outcome::ok);
+    may_have_clients_ = true;
+    std::vector<finding> notices;
+    if (plan().file.is_applied && !differing_keys_.empty())
+      notices.push_back(findings::file_differs({node().name}, join_names(differing_keys_)));
+    node().notices->replace(name(), std::move(notices));
+  }
+
+  void audit(audit_record::outcome outcome) {
+    if (!action_.empty())
+      audit_record{node(), "offline", "local", std::exchange(action_, {})}.finish(outcome);
+  }
+
+  // -- Problems
+
+  finding not_added(const std::string& reason, const std::string& advice) const {
+    return findings::services_not_added({node().name}, "settings", reason, advice);
+  }
+
+  void stay_unready(finding cause) const {
+    cause.makes_unready = true;
+    node().notices->replace(name(), {std::move(cause)});
+  }
+
+  void refuse_file(const cluster_view& view, const std::string& reason) {
+    audit(audit_record::outcome::failed);
+    report_problem(view,
+                   not_added(reason, "correct the file if it is wrong, and restart the node"));
+  }
+
+  /// Reports a problem that lasts until the operator acts.
+  void report_problem(const cluster_view& view, finding problem) {
+    has_problem_ = true;
+    if (std::exchange(logged_problem_, problem.reason) != problem.reason)
+      node().ports.log->write(severity::event, problem.reason + "; " + problem.next_step);
+    problem.makes_unready = must_stop_rollout(view);
+    if (!problem.makes_unready) may_have_clients_ = true;
+    node().notices->replace(name(), {std::move(problem)});
+  }
+
+  /// Returns true if this node's problem makes it unready.
+  ///
+  /// One unready node stops a rollout, and more would only take servers from the clients. Suppose
+  /// that node c has a file with a typing error, and that a and b restart for other reasons and get
+  /// the same file. They serve with the stored settings, and leave it to c to stop the rollout.
+  bool must_stop_rollout(const cluster_view& view) const {
+    const auto own = rollout_position(*view.find(node().id));
+    bool has_other_machine = false;
+    for (const auto& each : view.nodes) {
+      if (rollout_position(each) != own) has_other_machine = true;
+      const auto heard = problems_heard_at_.find(each.id);
+      const bool has_problem =
+          heard != problems_heard_at_.end() && now() - heard->second < problem_lifetime;
+      if (has_problem && rollout_position(each) > own) return false;
+    }
+    return has_other_machine;
+  }
+
+  void tell_peers_of_problem() {
+    for (const auto view = node().view(); const auto& each : view->nodes)
+      if (each.id != node().id)
+        (void)send_frame<message::SettingsProblem>({each.id, key()}, {}, [](auto) {});
+  }
+
+  const std::vector<std::string> actors_;
+
+  const time_point started_at_ = now();
+  start_progress progress_;
+  bool has_seen_leader_ = false;
+  bool has_failed_election_ = false;
+  time_point leaderless_since_ = now();
+  std::optional<start_record> stored_record_;  ///< Unset until this actor has written one.
+  bool is_storing_ = false;
+
+  std::uint64_t assessed_version_ = 0;  ///< The view to which the next three members refer.
+  file_facts facts_;
+  std::vector<std::string> differing_keys_;
+  std::string rejection_;               ///< Why the controller has refused the file, or empty.
+  std::uint64_t answered_version_ = 0;  ///< The view for which the controller has last replied.
+  bool is_sending_ = false;
+  std::string action_;  ///< The change that the audit trail still lacks.
+  std::optional<time_point> restart_wanted_since_;  ///< See has_turn_to_restart().
+  bool may_have_clients_ = false;  ///< True once this actor has let the node be ready.
+  bool is_restarting_ = false;
+
+  bool has_problem_ = false;
+  std::string logged_problem_;
+  std::map<node_id, time_point> problems_heard_at_;
+};
+
+}  // namespace
+
+caf::actor spawn_settings_agent(caf::actor_system& system, const node_ptr& node,
+                                std::vector<std::string> actors) {
+  return system.spawn<settings_agent>(node, std::move(actors));
+}
+
+}  // namespace understudy

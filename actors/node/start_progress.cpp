@@ -1,0 +1,86 @@
+#include "actors/node/start_progress.hpp"
+
+#include "actors/replication/replica/condition.hpp"
+#include "runtime/node/findings/finding_code.hpp"
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+bool has_opened(const frame& reported) {
+  opened_frame opened{reported};
+  const auto condition = read_condition(opened.body<message::ServiceStatus>());
+  return condition.cause != condition_cause::OPENING;
+}
+
+bool are_replicas_open(const node_snapshot& snapshot, const service_config& service) {
+  const auto reports = snapshot.services.find(service.name);
+  if (reports == snapshot.services.end() || reports->second.size() < service.partitions)
+    return false;
+  return std::ranges::all_of(reports->second,
+                             [](const auto& each) { return has_opened(each.second); });
+}
+
+instance_state local_state_of(const node_context& node, const std::string& actor) {
+  auto instances = node.observed->instances.snapshot();
+  for (const auto& each : instances[actor])
+    if (each.node == node.id) return each.state;
+  return instance_state::down;
+}
+
+}  // namespace
+
+start_progress assess_start(const node_context& node, const node_snapshot& snapshot,
+                            const std::vector<service_config>& services,
+                            const std::vector<std::string>& actors) {
+  using phase = start_progress::phase;
+  // An actor that keeps failing may run at this moment. A parked actor fails in the same way.
+  for (const auto& each : node.notices->all(snapshot.now))
+    if (each.code == finding_code::actor_failing) return {phase::failing, each.reason};
+
+  if (snapshot.cluster->is_provisional) return {};
+  bool adds_service = false;
+  for (const auto& each : services) {
+    if (!snapshot.cluster->placements.contains(each.name))
+      adds_service = true;
+    else if (!are_replicas_open(snapshot, each))
+      return {};
+  }
+  // A new service serves only once further nodes have been upgraded, which waits for this node.
+  const auto is_new = [&](const service_config& each) {
+    return snapshot.cluster->is_missing_somewhere(each.name);
+  };
+  if (std::ranges::any_of(services, is_new)) adds_service = true;
+
+  for (const auto& each : actors) {
+    const auto state = local_state_of(node, each);
+    const bool may_await_service = adds_service && state == instance_state::starting;
+    if (state != instance_state::running && !may_await_service)
+      return {phase::starting, "its actor " + each + " has not started yet"};
+  }
+  return {phase::started, ""};
+}
+
+election_state assess_election(const node_snapshot& snapshot) {
+  const auto* group = snapshot.cluster->find_assignment(metadata_group_name, 0);
+  if (group == nullptr || !snapshot.metadata) return election_state::cannot_tell;
+  opened_frame opened{*snapshot.metadata};
+  const auto status = opened.body<message::ServiceStatus>();
+  if (status.getLeader().size() > 0) return election_state::has_leader;
+
+  const auto is_running = [&](node_id each) {
+    const auto found = std::ranges::find(snapshot.peers, each, &node_status::node);
+    return each == snapshot.node ||
+           (found != snapshot.peers.end() && found->state == node_state::alive);
+  };
+  const bool has_majority =
+      2 * std::ranges::count_if(group->replicas, is_running) > std::ssize(group->replicas);
+  // Any other cause, such as lost data or a full disk, is not the fault of the settings.
+  const bool has_no_other_cause = read_condition(status).cause == condition_cause::NO_LEADER;
+  return has_majority && has_no_other_cause ? election_state::lacks_leader
+                                            : election_state::cannot_tell;
+}
+
+}  // namespace understudy

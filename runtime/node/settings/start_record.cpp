@@ -1,0 +1,45 @@
+#include "runtime/node/settings/start_record.hpp"
+
+#include "runtime/core/printable.hpp"
+#include "runtime/node/cluster/cluster_identity.hpp"
+#include "runtime/ports/whole_file.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+
+#include <fmt/format.h>
+
+#include <sstream>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::size_t start_record_bytes_max = 1024;
+
+/// The file is in the directory of the cluster id, because anything else would keep the node from
+/// claiming the data directory as an empty one.
+std::string start_record_path() {
+  return std::string{cluster_id_directory} + "/START";
+}
+
+}  // namespace
+
+std::optional<start_record> load_start_record(disk& storage) {
+  const auto content = read_whole_file(storage, start_record_path(), start_record_bytes_max);
+  if (!content) return std::nullopt;
+  std::istringstream in{*content};
+  start_record record;
+  in >> record.settings_hash >> record.build >> record.is_proven >> record.is_finished;
+  if (!in) return std::nullopt;
+  std::getline(in >> std::ws, record.error);
+  record.error = printable(record.error);
+  return record;
+}
+
+status store_start_record(disk& storage, const start_record& record) {
+  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
+  return replace_file(storage, start_record_path(),
+                      fmt::format("{} {} {:d} {:d}\n{}\n", record.settings_hash, record.build,
+                                  record.is_proven, record.is_finished, printable(record.error)));
+}
+
+}  // namespace understudy

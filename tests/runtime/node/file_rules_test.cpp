@@ -1,0 +1,94 @@
+#include "runtime/node/settings/access_rules.hpp"
+#include "runtime/node/settings/file_rules.hpp"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace understudy {
+namespace {
+
+constexpr auto from_file = settings_source::file;
+constexpr auto from_view = settings_source::stored;
+
+struct file_case {
+  const char* example;
+  file_facts file;
+  settings_source source;
+  file_step step;  ///< Once the node has started with `source`.
+};
+
+const file_case file_cases[] = {
+    {"a plain restart", {file_age::recorded, "", true}, from_view, file_step::none},
+    {"after `settings apply`", {file_age::recorded}, from_view, file_step::none},
+    {"a seed file", {file_age::not_applied}, from_view, file_step::none},
+    {"a rollout", {file_age::is_new}, from_file, file_step::commit},
+    {"a rollout after `settings apply`",
+     {file_age::is_new, "", true},
+     from_view,
+     file_step::commit},
+    {"a later pod", {file_age::unrecorded, "", true}, from_view, file_step::record},
+    {"a join with an old file", {file_age::unrecorded}, from_view, file_step::record},
+    {"a typing error", {file_age::is_new, "unknown key"}, from_view, file_step::report_refusal},
+    {"a file that has failed",
+     {.age = file_age::is_new, .has_file_failed = true},
+     from_view,
+     file_step::report_refusal},
+    {"stored settings that have failed",
+     {.age = file_age::recorded, .has_stored_failed = true},
+     from_file,
+     file_step::report_fallback},
+    {"likewise, without --apply-settings",
+     {.age = file_age::not_applied, .has_stored_failed = true},
+     from_file,
+     file_step::report_fallback},
+    {"likewise, with a file for other data",
+     {.age = file_age::recorded, .refusal = "cannot change", .has_stored_failed = true},
+     from_view,
+     file_step::none},
+};
+
+TEST(FileRules, ChooseTheSourceAndTheStep) {
+  for (const auto& each : file_cases) {
+    EXPECT_EQ(choose_source(each.file), each.source) << each.example;
+    EXPECT_EQ(next_file_step(each.file, {.source = each.source, .has_started = true}), each.step)
+        << each.example;
+  }
+}
+
+TEST(FileRules, CommitOnlyAFileWithWhichTheNodeHasStarted) {
+  EXPECT_EQ(next_file_step({file_age::is_new}, {from_file}), file_step::await_start);
+  EXPECT_EQ(next_file_step({file_age::is_new}, {.source = from_view, .has_started = true}),
+            file_step::restart);
+  EXPECT_EQ(next_file_step({file_age::is_new, "too few nodes"}, {from_file}), file_step::restart);
+}
+
+TEST(FileRules, RestartANodeOnlyForTheSettingsOfItsOwnFile) {
+  const running_facts outdated{.needs_restart = true, .has_started = true};
+  EXPECT_EQ(next_file_step({file_age::recorded, "", true}, outdated), file_step::restart);
+  EXPECT_EQ(next_file_step({file_age::recorded, "", false}, outdated), file_step::none);
+}
+
+TEST(FileRules, RefuseAFileThatTheDataForbids) {
+  const std::string file = "cluster.name = 'demo'\nservice.kv.replicas = 3\n";
+  const std::string of_later_release = "log.later_key = 1\n";
+  for (const auto& stored : {file, file + of_later_release}) {
+    EXPECT_TRUE(check_file_fits_data(stored, file + "timing.phi_threshold = 3"));
+    EXPECT_TRUE(check_file_fits_data(stored, file + "service.kv.state = 'rocksdb'"));
+    EXPECT_FALSE(check_file_fits_data(stored + "service.kv.state = 'rocksdb'", file));
+    for (const auto* key : {"partitions = 2", "replication = 'leaderless'"})
+      EXPECT_FALSE(check_file_fits_data(stored, file + "service.kv." + key)) << key;
+  }
+}
+
+TEST(AccessRules, AreReadFromSettingsThatAreOtherwiseInvalid) {
+  const auto rules = access_rules_of(
+      "[cluster]\nanonymous = 'read'\nhttp_hosts = ['a.example', 'b.example']\nlater_key = 1");
+  EXPECT_EQ(rules.anonymous, user_role::read);
+  const auto both = stricter_of(access_rules_of("cluster.http_hosts = ['b.example']"), rules);
+  EXPECT_EQ(both.anonymous, user_role::read);
+  EXPECT_THAT(both.http_hosts, testing::ElementsAre("b.example"));
+  EXPECT_EQ(access_rules_of("cluster.anonymous = 'later role'").anonymous, user_role::none);
+}
+
+}  // namespace
+}  // namespace understudy

@@ -1,0 +1,288 @@
+// Changes each shared setting and changes it back, by a rollout and by `settings apply`. Also tries
+// values with which the program cannot work. The cluster must end with its previous settings, and
+// with all writes.
+#include "runtime/config_file/setting_table.hpp"
+#include "tests/swarm/probes.hpp"
+#include "tests/swarm/rollout_fixture.hpp"
+
+#include <gmock/gmock.h>
+
+namespace understudy::swarm {
+namespace {
+
+/// Keys such as "service.replicas", which stands for that key of `kv`, and their values.
+using key_changes = std::map<std::string, std::string>;
+
+struct changed_value {
+  std::string value;
+  key_changes beside = {};  ///< The keys that the value needs, and which change with it.
+  key_changes before = {};  ///< The keys with which the cluster is created.
+};
+
+const key_changes is_leaderless{{"service.replication", "'leaderless'"}};
+const key_changes has_addresses{{"service.failover", "'active-passive'"},
+                                {"service.addresses", "['192.0.2.1/24']"},
+                                {"service.interface", "'eth0'"}};
+const key_changes has_singleton{{"singleton.drain_ms", "5000"}};
+
+const std::map<std::string, changed_value> changed_values{
+    {"cluster.name", {"'other'"}},
+    {"cluster.profile", {"'fast'"}},
+    {"cluster.insecure", {"true"}},
+    {"cluster.auto_init", {"false"}},
+    {"cluster.users", {"'users.toml'", {}, {{"cluster.insecure", "true"}}}},
+    {"cluster.anonymous", {"'operate'"}},
+    {"cluster.http_hosts", {"['kv.example']"}},
+    {"cluster.http_origins", {"['https://shop.example']"}},
+    {"timing.heartbeat_ms", {"40"}},
+    {"timing.heartbeat_timeout_ms", {"800"}},
+    {"timing.phi_threshold", {"12"}},
+    {"timing.leader_heartbeat_ms", {"40"}},
+    {"timing.election_timeout_min_ms", {"300"}},
+    {"timing.stall_timeout_ms", {"20000"}},
+    {"timing.request_timeout_ms", {"3000"}},
+    {"link.max_inflight", {"2000000"}},
+    {"log.retain_bytes", {"0"}},
+    {"log.retain_seconds", {"0"}},
+    {"log.snapshot_bytes", {"65536"}},
+    {"log.snapshot_bytes_per_second", {"65536"}},
+    {"log.snapshot_transfers_max", {"2"}},
+    {"log.segment_bytes", {"131072"}},
+    {"log.loss_journal_bytes", {"65536"}},
+    {"moves.rebuild_after_seconds", {"77"}},
+    {"moves.bytes_per_second", {"65536"}},
+    {"tracing.endpoint", {"'http://collector/v1/traces'"}},
+    {"tracing.sample", {"0.5"}},
+    {"service.failover", {"'active-passive'", has_addresses}},
+    {"service.replication", {"'leaderless'"}},
+    {"service.acknowledge", {"'all'"}},
+    {"service.in_sync_lag_ms", {"300"}},
+    {"service.durability", {"'interval'"}},
+    {"service.sync_interval_ms", {"10", {{"service.durability", "'interval'"}}}},
+    {"service.state", {"'rocksdb'"}},
+    {"service.read_lease", {"true"}},
+    {"service.clock_drift_ppm", {"100", {{"service.read_lease", "true"}}}},
+    {"service.partitions", {"2"}},
+    {"service.witnesses", {"['c']"}},
+    {"service.reads", {"'all'", {}, is_leaderless}},
+    {"service.conflicts", {"'siblings'", {}, is_leaderless}},
+    {"service.replicas", {"1"}},
+    {"service.coordinator", {"'client'", {}, is_leaderless}},
+    {"service.idempotency_seconds", {"100"}},
+    {"service.addresses", {"['192.0.2.2/24']", {}, has_addresses}},
+    {"service.interface", {"'eth1'", {}, has_addresses}},
+    {"service.announce_every_s", {"10", {}, has_addresses}},
+    {"service.kernel_lifetime_s", {"3", {}, has_addresses}},
+    {"service.startup_listen_ms", {"100", {{"service.safety", "'heartbeat'"}}, has_addresses}},
+    {"service.safety", {"'heartbeat'", {}, has_addresses}},
+    {"service.heartbeat_ms", {"50", {}, has_addresses}},
+    {"service.missed_heartbeats", {"3", {}, has_addresses}},
+    {"service.lease_ms", {"400", {}, has_addresses}},
+    {"service.drift_ppm", {"100", {}, has_addresses}},
+    {"singleton.safety", {"'heartbeat'", {}, has_singleton}},
+    {"singleton.heartbeat_ms", {"50", {}, has_singleton}},
+    {"singleton.missed_heartbeats", {"3", {}, has_singleton}},
+    {"singleton.lease_ms", {"400", {}, has_singleton}},
+    {"singleton.drift_ppm", {"100", {}, has_singleton}},
+    {"singleton.drain_ms", {"100", {}, has_singleton}},
+    {"singleton.requests_max", {"100", {}, has_singleton}},
+};
+
+void change_keys(cluster_file& file, const key_changes& changes) {
+  for (const auto& [key, value] : changes) {
+    auto table = key.substr(0, key.find('.'));
+    if (table == "service") table += ".kv";
+    if (table == "singleton") table += ".desk";
+    file.shared[table][key.substr(key.find('.') + 1)] = value;
+  }
+}
+
+enum class way { rollout, command };
+
+class SettingsChange : public Rollout {
+ protected:
+  void create_cluster(const key_changes& before) {
+    change_keys(plan_.file, before);
+    service_ = plan_.file.shared["service.kv"];
+    Rollout::SetUp();
+    write();
+  }
+  void SetUp() override {}
+
+  void write() {
+    auto call = call_kv(cluster_->client("b"), {"INCRBY", "k", "1"});
+    ASSERT_TRUE(call.wait().done());
+    EXPECT_EQ(number_in(call.reply()), ++writes_) << "a write is lost";
+  }
+
+  /// Restarts `name` with `next`, and returns true if the node becomes ready.
+  bool restart_with(const std::string& name, const cluster_file& next) {
+    file(name) = next;
+    node(name).restart();
+    return cluster_->await([&] { return cluster_->console().unready_reason(name); }, 3s).empty();
+  }
+
+  /// Stops at the first node that does not become ready, as Kubernetes does.
+  void roll_out(const cluster_file& next) {
+    for (const auto* name : {"c", "b", "a"})
+      if (file(name).shared != next.shared && !restart_with(name, next)) return;
+  }
+
+  /// Runs `settings apply`, and returns its error.
+  std::string apply(const cluster_file& next) {
+    const versioned_text text{next.parse()->file_settings(), cluster_->view()->settings.version};
+    if (const auto valid = settings_of_node("a").check(*cluster_->view(), text, false); !valid)
+      return valid.error().text;
+    return cluster_->console().command(
+        [&](auto command) { write_text(text, command.initUpdateShared().initSettings()); });
+  }
+
+  void restart_as_advised() {
+    run_for(100ms);
+    for (const auto* name : {"c", "b", "a"})
+      if (!settings_of_node(name).current()->restart_keys.empty()) restart_with(name, file(name));
+  }
+
+  void expect_previous_settings() {
+    restart_as_advised();
+    settle();
+    EXPECT_EQ(changes(), "");
+    EXPECT_FALSE(cluster_->console().finds(finding_code::restart_needed));
+    write();
+  }
+
+  std::int64_t writes_ = 0;
+};
+
+std::vector<std::string> shared_keys() {
+  std::vector<std::string> keys;
+  for (const auto& each : all_settings())
+    if (each.table != "node") keys.push_back(each.table + "." + each.row->name);
+  return keys;
+}
+
+class EachSetting : public SettingsChange,
+                    public testing::WithParamInterface<std::tuple<std::string, way>> {};
+
+TEST_P(EachSetting, IsChangedAndChangedBackOrRefused) {
+  const auto [key, how] = GetParam();
+  ASSERT_TRUE(changed_values.contains(key)) << "give the new setting a value in this test";
+  if (key == "service.state") GTEST_SKIP() << "RocksDB needs a real disk; see undo_test.py";
+  const auto& change = changed_values.at(key);
+  create_cluster(change.before);
+  auto next = plan_.file;
+  change_keys(next, change.beside);
+  change_keys(next, {{key, change.value}});
+  ASSERT_TRUE(next.parse()) << next.parse().error().text;
+
+  if (how == way::rollout) roll_out(next);
+  if (how == way::command && apply(next).empty()) restart_as_advised();
+  const auto& row = *std::ranges::find_if(all_settings(), [key = key](const auto& each) {
+                       return each.table + "." + each.row->name == key;
+                     })->row;
+  // Only a file brings the first users along.
+  const bool is_refused = key == "cluster.users" && how == way::command;
+  const bool can_change =
+      row.effect == takes_effect::at_once || row.effect == takes_effect::at_start;
+  EXPECT_EQ(changes().find(row.name) != std::string::npos, can_change && !is_refused) << changes();
+  write();
+
+  if (how == way::rollout)
+    roll_out(plan_.file);
+  else
+    EXPECT_EQ(apply(plan_.file), "");
+  expect_previous_settings();
+}
+
+INSTANTIATE_TEST_SUITE_P(Settings, EachSetting,
+                         testing::Combine(testing::ValuesIn(shared_keys()),
+                                          testing::Values(way::rollout, way::command)),
+                         [](const auto& tested) {
+                           auto name = std::get<0>(tested.param);
+                           std::ranges::replace(name, '.', '_');
+                           const bool is_rollout = std::get<1>(tested.param) == way::rollout;
+                           return name + (is_rollout ? "_ByRollout" : "_ByCommand");
+                         });
+
+struct bad_value {
+  const char* name;
+  key_changes change;
+  const char* status;  ///< What the status says about a rollout. Null if the value is committed.
+};
+
+const bad_value bad_values[] = {
+    {"Throws",
+     {{"log.retain_seconds", std::to_string(retention_that_throws)}},
+     "the program cannot run with these settings"},
+    {"Crashes",
+     {{"log.retain_seconds", std::to_string(retention_that_crashes)}},
+     "the process ended before it had started"},
+    {"FailsAnActor",
+     {{"log.retain_seconds", std::to_string(retention_that_fails_an_actor)}},
+     "this actor cannot start with these settings"},
+    // The value does no harm while another node leads.
+    {"ElectsNoLeader", {{"timing.election_timeout_min_ms", "700000"}}, nullptr},
+};
+
+class EachBadValue : public SettingsChange, public testing::WithParamInterface<bad_value> {
+ protected:
+  void SetUp() override {
+    create_cluster({});
+    bad_ = plan_.file;
+    change_keys(bad_, GetParam().change);
+  }
+
+  void restart_all_with(const cluster_file& next) {
+    for (const auto* name : {"a", "b", "c"}) node(name).kill();
+    for (const auto* name : {"a", "b", "c"}) {
+      file(name) = next;
+      node(name).start();
+    }
+    run_for(10s);
+  }
+
+  cluster_file bad_;
+};
+
+TEST_P(EachBadValue, InTheFileOfOneNodeStopsOnlyItsRollout) {
+  restart_with("c", bad_);
+  run_for(10s);
+  if (const auto* status = GetParam().status) {
+    EXPECT_EQ(changes(), "");
+    EXPECT_EQ(unready_nodes(), "c");
+    EXPECT_THAT(cluster_->console().unready_reason("c"), testing::HasSubstr(status));
+  }
+  write();
+  restart_with("c", plan_.file);
+  restart_with("b", plan_.file);
+  expect_previous_settings();
+}
+
+TEST_P(EachBadValue, InTheFilesOfAllNodesIsNeverStored) {
+  restart_all_with(bad_);
+  EXPECT_EQ(changes(), "");
+  // Without a leader, no node can be ready.
+  EXPECT_EQ(unready_nodes(), GetParam().status != nullptr ? "c" : "abc");
+  restart_all_with(plan_.file);
+  expect_previous_settings();
+}
+
+TEST_P(EachBadValue, FromACommandIsLeftByARestart) {
+  for (auto& each : cluster_->machines) each.second.applies_settings = false;
+  ASSERT_EQ(apply(bad_), "");
+  run_for(1s);
+  restart_all_with(plan_.file);
+  // Nodes that still run get the restart for which any operator would reach.
+  if (!cluster_->console().finds(finding_code::start_failed)) restart_all_with(plan_.file);
+  EXPECT_TRUE(cluster_->console().finds(finding_code::start_failed));
+  EXPECT_NE(changes(), "") << "a fallback commits nothing";
+  write();
+  EXPECT_EQ(apply(plan_.file), "");
+  expect_previous_settings();
+}
+
+INSTANTIATE_TEST_SUITE_P(Settings, EachBadValue, testing::ValuesIn(bad_values),
+                         [](const auto& tested) { return tested.param.name; });
+
+}  // namespace
+}  // namespace understudy::swarm

@@ -1,0 +1,50 @@
+// Counters whose program has a table of its own, [store], with values that are valid, but with
+// which the program cannot start:
+// - `database` names a file that the factory opens.
+// - With `workers = 0`, the start() of an actor crashes, and with -1, it throws.
+#include <understudy/app.hpp>
+#include <understudy/config_reader.hpp>
+
+#include "tests/support/record_counter.hpp"
+
+#include <csignal>
+#include <fstream>
+#include <stdexcept>
+
+namespace {
+
+struct store_settings {
+  std::string database;
+  std::int64_t workers = 1;
+};
+store_settings settings;
+
+void read_store(const understudy::toml_reader& file, const understudy::cluster_config&) {
+  const auto table = file.table("store");
+  if (!table) return;
+  table->allow_only({"database", "workers"});
+  settings = {table->string_or("database", ""), table->integer_or("workers", -1, 10, 1)};
+}
+
+struct pool : understudy::actor {
+  void start() {
+    if (settings.workers == 0) std::raise(SIGFPE);
+    if (settings.workers < 0) throw std::runtime_error{"the pool has no workers"};
+  }
+};
+
+understudy::app make_app() {
+  if (!settings.database.empty() && !std::ifstream{settings.database})
+    throw std::runtime_error{"cannot open " + settings.database};
+  return {.name = "configured",
+          .services = {record_counter_service()},
+          .actors = {understudy::on_each_node<pool>("pool")},
+          .config_tables = {"store"},
+          .read_config = read_store};
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  return understudy::main(argc, argv, understudy::app_factory{make_app});
+}

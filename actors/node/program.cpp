@@ -44,6 +44,7 @@
 #include "actors/node/settings_agent.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "runtime/config_file/config_origin.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/toml_reader.hpp"
 #include "runtime/entity/entity_host.hpp"
@@ -466,7 +467,8 @@ caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
   if (!versions) throw std::runtime_error{versions.error().text};
   node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                   disk_limit::log_reserve_of(complete));
-  load_crashes(*node, shared.application.version, origin_of(*shared.config).shared_settings);
+  load_crashes(*node, shared.application.version,
+               start_values_of(origin_of(*shared.config).shared_settings));
 
   // Complete the plan with the objects that belong to this node, and outlast its actors' restarts.
   auto plan = std::make_shared<node_plan>(shared);

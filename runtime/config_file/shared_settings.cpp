@@ -225,6 +225,13 @@ std::uint64_t hash_settings(const std::string& text) {
   return lines.empty() ? 0 : XXH3_64bits(lines.data(), lines.size());
 }
 
+std::string start_values_of(const std::string& text) {
+  std::string lines;
+  for (const auto& each : compare_settings("", text))
+    if (!each.is_live()) lines += each.key + "=" + each.after + "\n";
+  return lines;
+}
+
 std::vector<std::string> keys_of(const std::vector<settings_difference>& differences) {
   std::vector<std::string> keys;
   for (const auto& each : differences) keys.push_back(each.key);

@@ -46,6 +46,10 @@ std::vector<settings_difference> compare_settings(const std::string& before,
 /// store the hash, so it must be the same in all releases.
 std::uint64_t hash_settings(const std::string& text);
 
+/// Returns the values of `text` that take effect only at a start, as lines of text. Nodes that have
+/// the same lines run with the same settings, whenever they have started.
+std::string start_values_of(const std::string& text);
+
 /// Returns the keys of `differences`.
 std::vector<std::string> keys_of(const std::vector<settings_difference>& differences);
 

@@ -20,6 +20,15 @@ TEST(SharedSettings, DoNotDifferInTheCommandsOfChecks) {
 }
 
 // With another hash for the same file, an upgrade would undo a `settings apply`.
+// A node that restarted after a change of a live key counted as a new release, and ran the parked
+// code once more.
+TEST(SharedSettings, HaveTheSameStartValuesAfterALiveChange) {
+  const std::string settings = "log.retain_seconds = 1\n";
+  EXPECT_EQ(start_values_of(settings + "moves.bytes_per_second = 70000"),
+            start_values_of(settings));
+  EXPECT_NE(start_values_of(settings + "log.retain_bytes = 0"), start_values_of(settings));
+}
+
 TEST(SharedSettings, HaveAHashOfOnlyTheirValuesThatNeverChanges) {
   const std::string rest = "[timing]\nphi_threshold = 7.5\n[[backend]]\nport = 1\nname = 'a'\n";
   const auto hash = hash_settings("[cluster]\nname = 'x'\nusers = 'here'\n" + rest);

@@ -12,6 +12,7 @@
 #include "actors/cluster/metadata/settings_rules.hpp"
 #include "actors/node/start_progress.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/notices.hpp"
@@ -34,8 +35,9 @@ namespace {
 // These times follow no timing profile, because the profile may be the setting that is wrong.
 constexpr duration file_check_interval = std::chrono::seconds{1};
 constexpr duration start_poll_interval = std::chrono::milliseconds{50};
-/// How long a majority may lack its first leader. Each profile elects one in a part of that time.
-constexpr duration first_election_time_max = std::chrono::seconds{5};
+/// How long the first election or the start of the actors may take before that counts as a problem.
+/// Each profile elects a leader in a part of that time.
+constexpr duration usual_start_time = std::chrono::seconds{5};
 /// How long the report of another node's problem counts, so that two reports may be lost.
 constexpr duration problem_lifetime = 3 * file_check_interval;
 
@@ -67,10 +69,8 @@ class settings_agent final : public node_actor {
     register_as(settings_agent_key());
     post(node().registry->find(partition_manager_key()), watch_view{handle()});
     report_plan();
-    if (plan().record) {
-      watch_start();
-      after(first_election_time_max, [this] { settings().is_recording_start = false; });
-    }
+    watch_start();
+    after(usual_start_time, [this] { settings().is_recording_start = false; });
     tick();
     dispatch_table table{
         {on<message::SettingsProblem>([this](auto, const understudy::sender& from) {
@@ -89,20 +89,22 @@ class settings_agent final : public node_actor {
   }
 
   void report_plan() const {
-    if (plan().record && plan().source == settings_source::file)
-      report("has started with the settings of " + settings().started().file);
-    for (const auto& each : plan().kept_in_rocksdb)
-      report("keeps the records of " + each +
-             " in RocksDB, although the settings say \"memory\"; reset the node to switch");
+    if (plan().knows_cluster && plan().source == settings_source::file)
+      report("has started with the settings of " + plan().file.origin);
+    if (const auto& ports = plan().withheld_ports; !ports.empty())
+      report("has not opened the new address of " + join_names(ports) +
+             ", because it runs the cluster's settings, which may be more open than its file; "
+             "correct or apply the file, and restart the node");
   }
 
   // -- The start
 
-  /// Takes snapshots until the start has succeeded and the node has seen a leader.
+  /// Takes snapshots until the start has succeeded, the node has seen a leader, and its file is
+  /// committed. An actor may begin to fail while the commit waits for a majority.
   void watch_start() {
-    if (has_started() && has_seen_leader_) return;
+    if (has_started() && has_seen_leader_ && settings().step != file_step::commit) return;
     // A start that takes long is no longer urgent, and a snapshot asks each replica.
-    const bool is_urgent = now() - started_at_ < first_election_time_max;
+    const bool is_urgent = now() - started_at_ < usual_start_time;
     after(is_urgent ? start_poll_interval : file_check_interval, [this] { watch_start(); });
 
     const auto admin = node().registry->find(admin_key());
@@ -114,28 +116,45 @@ class settings_agent final : public node_actor {
 
   bool has_started() const { return progress_.state == start_progress::phase::started; }
 
+  bool are_actors_overdue() const {
+    return progress_.state == start_progress::phase::starting_actors &&
+           now() - opened_at_ >= usual_start_time;
+  }
+
+  /// Returns true if the actors do not start, and no missing majority explains that.
+  bool is_start_stuck() const {
+    return progress_.state == start_progress::phase::failing ||
+           (are_actors_overdue() && has_seen_leader_);
+  }
+
   void on_snapshot(const node_snapshot& snapshot) {
-    if (!has_started())
-      progress_ = assess_start(node(), snapshot, settings().started().services, actors_);
+    using phase = start_progress::phase;
+    if (progress_.state == phase::opening) opened_at_ = now();
+    progress_ = assess_start(node(), snapshot, settings().started().services, actors_);
+    // An actor that waits for a new service would wait for the rollout, which waits for this node.
+    if (progress_.has_new_service && are_actors_overdue()) progress_.state = phase::started;
+    if (has_started()) has_ever_started_ = true;
 
     const auto election = assess_election(snapshot);
     if (election == election_state::has_leader) has_seen_leader_ = true;
     if (election != election_state::lacks_leader) leaderless_since_ = now();
-    if (now() - leaderless_since_ >= first_election_time_max) has_failed_election_ = true;
+    if (now() - leaderless_since_ >= usual_start_time) has_failed_election_ = true;
+    if (has_started() && has_seen_leader_) store_settings_as_good();
     store_record();
     check();
   }
 
+  bool lacks_first_leader() const { return has_failed_election_ && !has_seen_leader_; }
+
   /// Returns the record that describes the start so far.
   start_record current_record() const {
-    auto record = *plan().record;
-    if (has_failed_election_ && !has_seen_leader_) {
+    auto record = plan().record;
+    if (lacks_first_leader()) {
+      record.is_proven = false;
       record.error = "a majority of the nodes ran, but elected no leader";
-    } else if (has_started()) {
+    } else if (has_ever_started_) {
       record.is_proven = true;
-      record.is_finished = true;
-    } else if (progress_.state == start_progress::phase::failing && !record.is_proven) {
-      // With settings that have worked before, an actor fails for other reasons.
+    } else if (is_start_stuck() && !record.is_proven) {
       record.error = progress_.obstacle;
     }
     return record;
@@ -143,20 +162,50 @@ class settings_agent final : public node_actor {
 
   void store_record() {
     const auto record = current_record();
-    if (is_storing_ || record == stored_record_.value_or(*plan().record)) return;
+    if (is_storing_ || record == stored_record_) return;
     is_storing_ = true;
+    if (!record.error.empty()) report("has not started well: " + record.error);
     run_on_lane(
         lane::bulk,
         [disk = node().ports.disk, record] { return store_start_record(*disk, record); },
-        [this, record](const status& stored) {
-          // A full disk must not keep the node unready, so a failure only delays the next attempt.
-          settings().is_recording_start = false;
-          if (stored) stored_record_ = record;
-          after(stored ? duration{} : file_check_interval, [this] {
-            is_storing_ = false;
-            store_record();
-          });
-        });
+        [this, record](const status& stored) { on_record_stored(record, stored); });
+  }
+
+  void on_record_stored(const start_record& record, const status& stored) {
+    if (stored) stored_record_ = record;
+    if (stored && !record.error.empty() && should_fall_back()) return fall_back();
+
+    // A full disk must not keep the node unready, so a failure only delays the next attempt.
+    settings().is_recording_start = false;
+    after(stored ? duration{} : usual_start_time, [this] {
+      is_storing_ = false;
+      store_record();
+    });
+  }
+
+  /// Returns true if the node should take its other source now. An actor that is merely slow is no
+  /// reason, and neither is one that fails with settings that have worked before.
+  bool should_fall_back() const {
+    const bool has_failed =
+        lacks_first_leader() || progress_.state == start_progress::phase::failing;
+    return has_failed && plan().has_new_settings && plan().has_other_source && !plan().failed_start;
+  }
+
+  void fall_back() {
+    is_restarting_ = true;
+    report("starts again with its other source of settings");
+    settings().start_again();
+  }
+
+  void store_settings_as_good() {
+    if (std::exchange(has_stored_settings_, true)) return;
+    run_on_lane(
+        lane::bulk,
+        [disk = node().ports.disk, text = origin_of(settings().started()).shared_settings] {
+          return load_last_good_settings(*disk) == text ? status{understudy::done{}}
+                                                        : store_last_good_settings(*disk, text);
+        },
+        [](const status&) {});
   }
 
   // -- The file
@@ -184,17 +233,19 @@ class settings_agent final : public node_actor {
 
   void assess_file(const cluster_view& view) {
     assessed_version_ = view.version;
-    facts_ = metadata::facts_about_file(plan(), view, node().id);
-    const auto& stored = view.settings.text;
+    // The node has chosen its settings by the repaired view too.
+    const auto repaired = settings().repair().applied_to(view);
+    facts_ = metadata::facts_about_file(plan(), repaired, node().id);
+    const auto& stored = repaired.settings.text;
     differing_keys_ =
         keys_of(compare_settings(stored, with_removed_services(plan().file.settings, stored)));
     rejection_.clear();
   }
 
   void take_step(file_step step, const cluster_view& view) {
-    // A node that may have clients waits for its turn to restart, and is at rest until then.
+    // The cluster counts on a node that has settled, so it waits for its turn to restart.
     if (step != file_step::restart) restart_wanted_since_.reset();
-    if (step == file_step::restart && may_have_clients_ && !has_turn_to_restart(view))
+    if (step == file_step::restart && has_settled_ && !has_turn_to_restart(view))
       step = file_step::none;
     settings().step = step;
     has_problem_ = false;
@@ -207,7 +258,7 @@ class settings_agent final : public node_actor {
       case file_step::report_refusal: return refuse_file(view, describe_refusal());
       case file_step::report_fallback:
         return report_problem(view, findings::start_failed({node().name}, describe_failure()));
-      case file_step::none: return report_differences();
+      case file_step::none: return come_to_rest();
     }
   }
 
@@ -217,15 +268,20 @@ class settings_agent final : public node_actor {
   }
 
   std::string describe_refusal() const {
-    if (!facts_.has_file_failed) return facts_.refusal;
-    return "its start with the file has failed: " + describe_failure();
+    if (facts_.has_file_failed) return "its start with the file has failed: " + describe_failure();
+    if (facts_.refusal.empty())
+      return "the cluster accepts the file now, but the node has not run it";
+    return facts_.refusal;
   }
 
   void await_start(const cluster_view& view) {
+    const auto waiting = not_added(progress_.obstacle, "wait, or see the node's log");
     if (progress_.state == start_progress::phase::failing)
       refuse_file(view, progress_.obstacle);
+    else if (is_start_stuck())
+      report_problem(view, waiting);
     else
-      stay_unready(not_added(progress_.obstacle, "wait, or see the node's log"));
+      stay_unready(waiting);
   }
 
   /// Sends the file to the controller. The step `commit` makes the file the cluster's settings, and
@@ -290,14 +346,21 @@ class settings_agent final : public node_actor {
     settings().start_again();
   }
 
-  /// Tells the operator how the file of a node at rest differs from the cluster's settings.
-  void report_differences() {
+  void come_to_rest() {
     audit(audit_record::outcome::ok);
-    may_have_clients_ = true;
-    std::vector<finding> notices;
-    if (plan().file.is_applied && !differing_keys_.empty())
-      notices.push_back(findings::file_differs({node().name}, join_names(differing_keys_)));
-    node().notices->replace(name(), std::move(notices));
+    has_settled_ = true;
+    node().notices->replace(name(), warnings());
+  }
+
+  /// Returns the ways in which the node or its file differ from the cluster's settings.
+  std::vector<finding> warnings() const {
+    std::vector<finding> found;
+    const bool expects_file = plan().file.is_applied || !plan().withheld_ports.empty();
+    if (expects_file && !plan().file.settings.empty() && !differing_keys_.empty())
+      found.push_back(findings::file_differs({node().name}, join_names(differing_keys_)));
+    for (const auto& each : plan().kept_in_rocksdb)
+      found.push_back(findings::state_differs({node().name}, each));
+    return found;
   }
 
   void audit(audit_record::outcome outcome) {
@@ -328,8 +391,10 @@ class settings_agent final : public node_actor {
     if (std::exchange(logged_problem_, problem.reason) != problem.reason)
       node().ports.log->write(severity::event, problem.reason + "; " + problem.next_step);
     problem.makes_unready = must_stop_rollout(view);
-    if (!problem.makes_unready) may_have_clients_ = true;
-    node().notices->replace(name(), {std::move(problem)});
+    has_settled_ = true;
+    auto notices = warnings();
+    notices.push_back(std::move(problem));
+    node().notices->replace(name(), std::move(notices));
   }
 
   /// Returns true if this node's problem makes it unready.
@@ -360,10 +425,13 @@ class settings_agent final : public node_actor {
 
   const time_point started_at_ = now();
   start_progress progress_;
+  time_point opened_at_ = now();  ///< When the node has left the phase `opening`.
+  bool has_ever_started_ = false;
   bool has_seen_leader_ = false;
   bool has_failed_election_ = false;
   time_point leaderless_since_ = now();
-  std::optional<start_record> stored_record_;  ///< Unset until this actor has written one.
+  start_record stored_record_ = plan().record;
+  bool has_stored_settings_ = false;
   bool is_storing_ = false;
 
   std::uint64_t assessed_version_ = 0;  ///< The view to which the next three members refer.
@@ -374,7 +442,7 @@ class settings_agent final : public node_actor {
   bool is_sending_ = false;
   std::string action_;  ///< The change that the audit trail still lacks.
   std::optional<time_point> restart_wanted_since_;  ///< See has_turn_to_restart().
-  bool may_have_clients_ = false;  ///< True once this actor has let the node be ready.
+  bool has_settled_ = false;  ///< True once the node has been at rest, or has reported a problem.
   bool is_restarting_ = false;
 
   bool has_problem_ = false;

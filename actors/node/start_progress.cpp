@@ -41,25 +41,17 @@ start_progress assess_start(const node_context& node, const node_snapshot& snaps
     if (each.code == finding_code::actor_failing) return {phase::failing, each.reason};
 
   if (snapshot.cluster->is_provisional) return {};
-  bool adds_service = false;
+  bool has_new_service = false;
   for (const auto& each : services) {
-    if (!snapshot.cluster->placements.contains(each.name))
-      adds_service = true;
-    else if (!are_replicas_open(snapshot, each))
-      return {};
+    const bool is_placed = snapshot.cluster->placements.contains(each.name);
+    if (is_placed && !are_replicas_open(snapshot, each)) return {};
+    if (!is_placed || snapshot.cluster->is_missing_somewhere(each.name)) has_new_service = true;
   }
-  // A new service serves only once further nodes have been upgraded, which waits for this node.
-  const auto is_new = [&](const service_config& each) {
-    return snapshot.cluster->is_missing_somewhere(each.name);
-  };
-  if (std::ranges::any_of(services, is_new)) adds_service = true;
 
-  for (const auto& each : actors) {
-    const auto state = local_state_of(node, each);
-    const bool may_await_service = adds_service && state == instance_state::starting;
-    if (state != instance_state::running && !may_await_service)
-      return {phase::starting, "its actor " + each + " has not started yet"};
-  }
+  for (const auto& each : actors)
+    if (local_state_of(node, each) != instance_state::running)
+      return {phase::starting_actors, "its actor " + each + " has not started yet",
+              has_new_service};
   return {phase::started, ""};
 }
 

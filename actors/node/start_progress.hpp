@@ -9,10 +9,18 @@
 namespace understudy {
 
 struct start_progress {
-  enum class phase { starting, failing, started };
+  enum class phase {
+    opening,          ///< The node waits for its view, or for its replicas.
+    starting_actors,  ///< The start() of an actor has not returned yet.
+    failing,          ///< An actor keeps failing, or is parked.
+    started
+  };
 
-  phase state = phase::starting;
+  phase state = phase::opening;
   std::string obstacle = "its replicas are not open yet";  ///< Empty once the node has started.
+  /// True if a service serves only once further nodes have been upgraded. An actor may wait for
+  /// that.
+  bool has_new_service = false;
 };
 
 /// `services` are those of the node's configuration, and `actors` the names of its actors on each

@@ -136,20 +136,19 @@ read_policy read_read_policy(const toml_reader& from, const pattern_traits& patt
   return {.mode = read_policy::kind::quorum};
 }
 
-/// Checks `durability` against the pattern. Stored settings may still have an interval with several
-/// writers, which counts as "fsync".
-void check_durability(const toml_reader& from, service_config& service, bool is_stored) {
+/// Refuses the keys that would have no effect. Stored settings may still have `durability =
+/// "interval"` with several writers.
+void check_dependent_keys(const toml_reader& from, replication_pattern pattern, bool is_stored) {
   const bool has_interval = from.string_or("durability", "") == "interval";
-  if (has_interval && !has_total_order(service.replication)) {
-    if (!is_stored)
-      from.fail("durability",
-                "\"interval\" needs replication = \"leader-follower\"; write durability = "
-                "\"fsync\", without sync_interval_ms");
-    service.sync_interval = milliseconds{0};
-  }
+  if (has_interval && !has_total_order(pattern) && !is_stored)
+    from.fail("durability",
+              "\"interval\" needs replication = \"leader-follower\"; write durability = \"fsync\", "
+              "without sync_interval_ms");
   if (!has_interval && from.has("sync_interval_ms"))
     from.fail("sync_interval_ms",
               "requires durability = \"interval\"; set that or remove this key");
+  if (!from.boolean_or("read_lease", false) && from.has("clock_drift_ppm"))
+    from.fail("clock_drift_ppm", "requires read_lease = true; set that or remove this key");
 }
 
 void check_partitions(const toml_reader& from, const service_config& service,
@@ -199,12 +198,11 @@ service_config read_service(const std::string& name, const toml_reader& from, co
   service.idempotency_age = std::max(service.idempotency_age, age_min);
   (void)from.integer_or("idempotency_seconds", age_min.count(), INT32_MAX, age_min.count());
 
+  check_dependent_keys(from, pattern.pattern, is_stored);
   read_keys(from, service_keys(), service);
+  if (!pattern.has_total_order) service.sync_interval = milliseconds{0};
   service.reads = read_read_policy(from, pattern, service.acknowledge, is_stored);
-  check_durability(from, service, is_stored);
   check_partitions(from, service, schema);
-  if (!service.read_lease && from.has("clock_drift_ppm"))
-    from.fail("clock_drift_ppm", "requires read_lease = true; set that or remove this key");
   if (from.has("replicas") && from.has("witnesses"))
     from.fail("replicas",
               "cannot be combined with witnesses, which vote in every partition; remove one of "

@@ -71,6 +71,13 @@ bool has_refused_file(deployment& cluster, const std::string& name) {
   return facts.age == file_age::is_new && !facts.refusal.empty();
 }
 
+/// Returns true if the node `name` asks for a restart, because the cluster now accepts its file.
+bool has_accepted_file(deployment& cluster, const std::string& name) {
+  const auto node = cluster.world().node(name).context();
+  return node && node->access.settings->step == file_step::report_refusal &&
+         !node->access.settings->plan().failed_start && !has_refused_file(cluster, name);
+}
+
 /// Returns true if the node `name` has taken its other source of settings, and has since started.
 /// The operator knows that the storm has ended its previous start, and restarts it as advised.
 bool has_fallen_back(deployment& cluster, const std::string& name) {
@@ -652,8 +659,9 @@ std::string cluster_operator::finish() {
     const bool needs_restart = node && !node->access.settings->runs_unstored_file() &&
                                !node->access.settings->current()->restart_keys.empty();
     const bool has_right_version = host.file.shared.contains("service.counter") == is_second;
-    if (has_right_version && !is_refused && !needs_restart && !has_fallen_back(cluster_, name))
-      continue;
+    const bool asks_for_restart =
+        has_fallen_back(cluster_, name) || has_accepted_file(cluster_, name);
+    if (has_right_version && !is_refused && !needs_restart && !asks_for_restart) continue;
     set_version(host.file, is_second);
     restart(name);
   }

@@ -28,13 +28,6 @@ const std::string& settings_text_of(const cluster_config& config) {
   return origin_of(config).shared_settings;
 }
 
-std::string first_users() {
-  user_table users;
-  (void)users.add(
-      {.name = "root", .role = user_role::operate, .secret_hashes = {hash_secret("root")}});
-  return users.to_toml();
-}
-
 own_settings own_settings_of(const std::string& name, const machine& host,
                              const cluster_config& listed) {
   own_settings own{.name = name,
@@ -93,6 +86,13 @@ bool may_hide_lost_entries(const sim::file_damage& damage, const std::vector<sim
 }
 
 }  // namespace
+
+std::string first_users() {
+  user_table users;
+  (void)users.add(
+      {.name = "root", .role = user_role::operate, .secret_hashes = {hash_secret("root")}});
+  return users.to_toml();
+}
 
 deployment::deployment(const scenario& plan)
     : has_tight_limits_(plan.has_tight_limits),
@@ -234,9 +234,10 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
     return each.first.second == node->name && each.first.first > world_.now();
   });
   prepare_changes(*node->access.settings, applications_[node->name] = application, options);
-  node->access.settings->start_again = [this, &host, start = host.start_count()] {
-    world_.after({}, [&host, start] {
-      if (!host.running() || host.start_count() != start || host.stopping()) return;
+  node->access.settings->start_again = [this, &host, start, count = host.start_count()] {
+    world_.after({}, [&host, start, count] {
+      if (!host.running() || host.start_count() != count || host.stopping()) return;
+      start.record_stop(*host.context()->ports.disk);
       host.request_stop();
       host.start();
     });

@@ -28,6 +28,9 @@ inline constexpr int retention_that_throws = 13;
 inline constexpr int retention_that_crashes = 14;
 inline constexpr int retention_that_fails_an_actor = 15;
 
+/// Returns the content of the users file of each machine, which has one operator.
+std::string first_users();
+
 struct machine {
   /// The tables of this file also select the version of the program.
   cluster_file file;

@@ -172,6 +172,50 @@ TEST_F(Rollout, TakesNoOtherSettingsAfterAKillDuringAPlainRestart) {
   EXPECT_EQ(settings_of_node("c").started().log.retain_for, 9s);
 }
 
+TEST_F(Rollout, StoresNoServiceOfAFileThatHasFailed) {
+  for (const auto* name : {"c", "b", "a"}) {
+    set_version(file(name), /*is_second=*/true);
+    set_retention(name, retention_that_throws);
+    node(name).restart();
+    run_for(5s);
+  }
+  EXPECT_EQ(changes(), "");
+  EXPECT_EQ(unready_nodes(), "c");
+}
+
+TEST_F(Rollout, RestartsNoNodeWhenTheCauseOfARefusalPasses) {
+  const auto starts = [this] { return node("a").start_count() + node("c").start_count(); };
+  for (const auto* name : {"a", "c"}) {
+    file(name).shared["cluster"]["anonymous"] = "'write'";
+    set_retention(name, 7);
+    node(name).restart();
+    run_for(5s);
+  }
+  const auto before = starts();
+  ASSERT_EQ(cluster_->console().command([](auto command) {
+    command.initUpdateShared().initUsers().setText(first_users());
+  }),
+            "");
+  run_for(60s);
+  EXPECT_EQ(starts(), before);
+  EXPECT_THAT(cluster_->console().unready_reason("c"), testing::HasSubstr("accepts the file now"));
+}
+
+TEST_F(Rollout, IsNotUndoneByAnOldFileOnAnEmptyDiskThatStartsFirst) {
+  for (const auto* name : {"c", "b", "a"}) {
+    set_retention(name, 7);
+    restart(name);
+  }
+  run_for(30s);
+  ASSERT_TRUE(cluster_->try_lose_disk("c"));
+  for (const auto* name : {"a", "b"}) node(name).kill();
+  set_retention("c", 0);
+  node("c").restart_empty();
+  for (const auto* name : {"a", "b"}) node(name).start();
+  run_for(30s);
+  EXPECT_EQ(changes(), "log.retain_seconds=7");
+}
+
 /// The cluster is open on loopback, and a new file closes it and opens `admin`.
 class RolloutOfUsers : public Rollout {
  protected:
@@ -205,16 +249,24 @@ TEST_F(RolloutOfUsers, NeverServesTheNewPortUnderTheOldRules) {
 TEST_F(RolloutOfUsers, KeepsTheNewPortClosedAfterTheFileHasFailed) {
   add_users_and_open_port();
   set_retention("a", retention_that_fails_an_actor);
-  for (const auto source :
-       {settings_source::file, settings_source::stored, settings_source::file}) {
+  for (int round = 0; round < 2; ++round) {
     node("a").restart();
-    run_for(5s);
-    EXPECT_EQ(settings_of_node("a").plan().source, source);
+    EXPECT_EQ(settings_of_node("a").plan().source, settings_source::file);
     EXPECT_FALSE(lets_strangers_in());
+    run_for(10s);
+    EXPECT_EQ(settings_of_node("a").plan().source, settings_source::stored);
+    EXPECT_EQ(settings_of_node("a").started().find_node("a")->admin.port, 0);
   }
-  file("a") = plan_.file;
+}
+
+TEST_F(RolloutOfUsers, RefusesAFileUnderWhichAnotherNodeCouldNotStart) {
+  file("a").nodes["a"]["admin"] = "'0.0.0.0:8000'";
   restart("a");
-  EXPECT_TRUE(lets_strangers_in());
+  file("c").shared["cluster"].erase("insecure");
+  node("c").restart();
+  run_for(5s);
+  EXPECT_THAT(cluster_->console().unready_reason("c"), testing::HasSubstr("a could not start"));
+  EXPECT_EQ(changes(), "");
 }
 
 using IdleCluster = Rollout;

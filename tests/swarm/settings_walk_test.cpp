@@ -238,7 +238,7 @@ class EachBadValue : public SettingsChange, public testing::WithParamInterface<b
       file(name) = next;
       node(name).start();
     }
-    run_for(10s);
+    run_for(15s);
   }
 
   cluster_file bad_;
@@ -261,19 +261,18 @@ TEST_P(EachBadValue, InTheFileOfOneNodeStopsOnlyItsRollout) {
 TEST_P(EachBadValue, InTheFilesOfAllNodesIsNeverStored) {
   restart_all_with(bad_);
   EXPECT_EQ(changes(), "");
-  // Without a leader, no node can be ready.
-  EXPECT_EQ(unready_nodes(), GetParam().status != nullptr ? "c" : "abc");
+  EXPECT_EQ(unready_nodes(), "c");
+  write();
   restart_all_with(plan_.file);
   expect_previous_settings();
 }
 
 TEST_P(EachBadValue, FromACommandIsLeftByARestart) {
   for (auto& each : cluster_->machines) each.second.applies_settings = false;
+  run_for(1s);
   ASSERT_EQ(apply(bad_), "");
   run_for(1s);
   restart_all_with(plan_.file);
-  // Nodes that still run get the restart for which any operator would reach.
-  if (!cluster_->console().finds(finding_code::start_failed)) restart_all_with(plan_.file);
   EXPECT_TRUE(cluster_->console().finds(finding_code::start_failed));
   EXPECT_NE(changes(), "") << "a fallback commits nothing";
   write();

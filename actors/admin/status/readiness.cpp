@@ -165,6 +165,17 @@ bool awaits_upgrade(const cluster_view& view, const std::string& service, std::u
          });
 }
 
+/// Returns the services that the node must serve. The cluster never gets the new services of a
+/// refused file, and only one node is to stay unready for that file.
+std::vector<reported_service> expected_services(const node_context& node, const node_snapshot& view,
+                                                std::vector<reported_service> services) {
+  if (node.access.settings && node.access.settings->step != file_step::none)
+    std::erase_if(services, [&](const reported_service& each) {
+      return !view.cluster->placements.contains(each.name);
+    });
+  return services;
+}
+
 replica_condition metadata_condition(const node_snapshot& view) {
   return view.metadata ? read_local_report(*view.metadata).condition : replica_condition{};
 }
@@ -210,7 +221,8 @@ std::optional<unreadiness> find_unreadiness(const node_context& node, const node
       return unreadiness{readiness_rule::node_works, each.reason + "; " + each.next_step};
 
   // So must each of its replicas, including that of the metadata group.
-  if (auto found = find_unready_partition(view, services)) return found;
+  if (auto found = find_unready_partition(view, expected_services(node, view, services)))
+    return found;
   if (awaits_metadata(view, node.timing))
     return unreadiness{readiness_rule::votes_current,
                        "the local replica of the metadata group has not caught up yet",

@@ -18,6 +18,7 @@
 #include "actors/application/plain/actor_host.hpp"
 #include "actors/application/plain/port_calls.hpp"
 #include "runtime/node/crashes/parking.hpp"
+#include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/sockets/socket_server.hpp"
 #include "runtime/node/telemetry/log_limiter.hpp"
@@ -496,6 +497,7 @@ class connection_listener final : public node_actor {
 
  private:
   void accept(const std::shared_ptr<accepted_socket>& socket) try {
+    if (node().access.settings && node().access.settings->refuses_clients()) return socket->close();
     if (is_stopping()) return socket->close();
     // Refuse a client whose connections have crashed nodes. If it only seems to block another node,
     // try again later.

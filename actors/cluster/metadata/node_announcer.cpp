@@ -7,7 +7,7 @@
 // 3. add_groups(): the *groups* (services, singletons and virtual addresses) that the view lacks.
 // 4. check_certificate(): the renewal of a certificate that the cluster has issued.
 //
-// Changes of the settings and users are written to the audit log. An `action` is the text of such a
+// A repair is written to the audit log. An `action` is the text of such a
 // line.
 
 #include "actors/cluster/metadata/node_announcer.hpp"
@@ -83,8 +83,8 @@ class node_announcer final : public node_actor {
     const auto& settings = *node().access.settings;
     if (settings.step == file_step::none && !std::exchange(has_compared_files_, true))
       report_file_differences();
-    // The groups of a file that may never be stored must not reach the cluster either.
-    if (!settings.runs_unstored_file()) add_groups(*view);
+    // The tables of new groups come from the file, so they wait until nothing speaks against it.
+    if (settings.step == file_step::none || settings.step == file_step::record) add_groups(*view);
     if (!known->key_hash.empty() && node().access.uses_tls()) check_certificate(*view);
   }
 
@@ -138,7 +138,7 @@ class node_announcer final : public node_actor {
           change ? "if the file is newer, run `settings apply --config " + cluster_->file + "`"
                  : change.error().text));
     }
-    if (!origin_of(*cluster_).file_users.empty() &&
+    if (!cluster_->users.empty() && !origin_of(*cluster_).file_users.empty() &&
         origin_of(*cluster_).file_users != shared->users.text)
       report("uses the cluster's users, and ignores " + cluster_->users +
              ", which differs; change users with the command `users`");

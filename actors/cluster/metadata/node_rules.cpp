@@ -246,9 +246,13 @@ status update_missing_groups(cluster_view& view, node_id node,
 }
 
 status name_directory(cluster_view& view, node_id node, std::uint64_t id) {
-  for (auto& each : view.nodes)
-    if (each.id == node && directory_generation(id) > directory_generation(each.directory_id))
-      each.directory_id = id;
+  for (auto& each : view.nodes) {
+    if (each.id != node || directory_generation(id) <= directory_generation(each.directory_id))
+      continue;
+    // The file of a new machine may be older than that of its predecessor.
+    if (has_replaced_directory(each, id)) each.file_hash = 0;
+    each.directory_id = id;
+  }
   return done{};
 }
 

@@ -211,7 +211,9 @@ file_facts facts_about_file(const start_plan& plan, const cluster_view& view, no
 
   const auto& stored = view.settings.text;
   const auto change = change_by_file(plan.file, view);
-  facts.equals_stored_settings = compare_settings(stored, change.settings.text).empty();
+  const auto differences = compare_settings(stored, change.settings.text);
+  facts.equals_stored_settings = differences.empty();
+  facts.differs_in_start_keys = !std::ranges::all_of(differences, &settings_difference::is_live);
   if (const auto& failed = plan.failed_start) {
     facts.has_file_failed = failed->settings_hash == change.file_hash;
     facts.has_stored_failed = failed->settings_hash == hash_settings(stored);
@@ -219,8 +221,10 @@ file_facts facts_about_file(const start_plan& plan, const cluster_view& view, no
   if (facts.equals_stored_settings) return facts;
 
   // A file that the node only falls back to is never committed, so the controller has no say.
-  auto allowed = check_file_fits_data(stored, change.settings.text);
-  if (allowed && facts.age == file_age::is_new) allowed = check_change(view, change);
+  const bool is_new = facts.age == file_age::is_new;
+  auto allowed = check_file_may_run(stored, change.settings.text, is_new);
+  if (allowed && is_new) allowed = check_change(view, change);
+  if (allowed && is_new && plan.check_nodes) allowed = plan.check_nodes(view, change.settings.text);
   if (!allowed) facts.refusal = allowed.error().text;
   return facts;
 }

@@ -279,8 +279,10 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     const auto settings = make_run_options();
     node_start start{application_, settings, hash_of_build()};
     const auto code = configure_and_run(start, settings);
-    if (code || !record_failed_start(start, code.error().text)) return code;
-    log(severity::warning, code.error().text);
+    if (code && *code == exit_failed) return code;  // The record of such a start stays unproven.
+    const auto error = code ? std::nullopt : std::optional{code.error().text};
+    if (!record_end(start, error)) return code;
+    log(severity::warning, *error);
     return start_again_code;
   }
 

@@ -203,7 +203,9 @@ class join_procedure {
     has_reached_node_ = static_cast<bool>(preview);
     const auto compatible = preview ? start_.check_stored_types((*preview).view) : preview.error();
     if (!compatible) return compatible.error();
-    auto config = received_config((*preview).view, own_, start_.language());
+    auto own = own_;
+    start_.withhold_new_ports(own, (*preview).view, load_own_file(own.file, start_.language()));
+    auto config = received_config((*preview).view, own, start_.language());
     if (!config) return config;
     if (const auto startable = check_startable(*config, (*preview).view); !startable)
       return startable.error();

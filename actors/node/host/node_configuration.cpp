@@ -311,10 +311,13 @@ result<cluster_config> configure_launcher(const std::string& file, const node_st
   return add_nodes_of_file(std::move(*config), found, start.language(), warn);
 }
 
-bool record_failed_start(const node_start& start, const std::string& error) {
+bool record_end(const node_start& start, const std::optional<std::string>& error) {
   if (!start.directory()) return false;
   const auto storage = live_disk::open_directory(*start.directory());
-  return storage && start.record_failure(**storage, error);
+  if (!storage) return false;
+  if (error) return start.record_failure(**storage, *error);
+  start.record_stop(**storage);
+  return false;
 }
 
 }  // namespace understudy

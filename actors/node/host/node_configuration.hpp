@@ -46,8 +46,9 @@ result<cluster_config> configure_launcher(const std::string& file, const node_st
 /// Returns `config`, which a node has received, with the nodes of its file `listed`.
 cluster_config with_nodes_of_file(cluster_config config, cluster_config listed);
 
-/// Calls node_start::record_failure() for a node that has released its data directory.
-bool record_failed_start(const node_start& start, const std::string& error);
+/// Records the end of a node that has released its data directory: with `error`, or on request.
+/// Returns true if the node should start again at once, with its other source of settings.
+bool record_end(const node_start& start, const std::optional<std::string>& error);
 
 /// Returns the newest view that the member `own` can obtain before its start, with its offline
 /// repair. `stored` is the view in `storage`.

@@ -7,6 +7,8 @@
 #include "actors/replication/replica/partition_files.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
@@ -16,38 +18,18 @@ namespace understudy {
 
 namespace {
 
-/// Returns true if `own` has a client port beyond loopback that its entry in the view lacks.
-bool opens_port(const own_settings& own, const peer* known, const config_schema& language) {
-  if (known == nullptr) return false;
-  auto known_ports = known->frontends;
-  known_ports["admin"] = known->admin;
-  const auto is_exposed = [](const std::string& text) {
-    const auto address = parse_endpoint(text);
-    return address && !(*address).is_loopback();
-  };
-  return std::ranges::any_of(own.keys, [&](const auto& each) {
-    const auto& [key, address] = each;
-    const bool is_port = key == "admin" || std::ranges::count(language.frontend_keys, key) > 0;
-    return is_port && is_exposed(address) && !is_exposed(known_ports[key]);
-  });
+settings_source source_of(const start_plan& plan, const node_start::sources& found) {
+  return choose_source(metadata::facts_about_file(plan, found.view, node_id_of(found.own.name)));
 }
 
-/// Returns the rules of the file, if they must hold beside those of the cluster.
-///
-/// A node always takes its ports from its file. Suppose that the file of node a adds users, moves
-/// `admin` off loopback, and has a typing error. The node runs with the stored settings, under
-/// which everybody is an operator, and must not offer that at the new address.
-std::optional<access_rules> file_access_of(const start_plan& plan, const node_start::sources& found,
-                                           const config_schema& language) {
-  auto rules = access_rules_of(found.own.file_settings);
-  if (plan.source == settings_source::file) return rules;
-  const bool has_file = !found.own.file_settings.empty() || plan.file.is_applied;
-  const auto* known = found.view.find(node_id_of(found.own.name));
-  if (!has_file || !opens_port(found.own, known, language)) return std::nullopt;
-  // The error may be in the very key that was to protect the port.
-  if (plan.file.is_applied && !found.file) rules.anonymous = user_role::none;
-  const bool is_stricter = rules.anonymous < access_rules_of(found.view.settings.text).anonymous;
-  return is_stricter ? std::optional{rules} : std::nullopt;
+/// Returns the address that a port keeps if its file moves it from `previous` to `wanted`, which
+/// are different. An empty text stands for a closed port.
+std::string withheld_address(const std::string& previous, const endpoint& wanted) {
+  const auto address = parse_endpoint(previous);
+  // Otherwise the node may have moved to another machine, which lacks the previous address.
+  const bool is_still_local =
+      address && ((*address).is_loopback() || is_wildcard(*address) || is_wildcard(wanted));
+  return is_still_local ? previous : "";
 }
 
 /// Returns true if a snapshot of `service` on `storage` refers to a RocksDB database.
@@ -95,12 +77,18 @@ result<cluster_config> node_start::configure(const sources& found) {
   // No choice of settings cures this error, so it does not count as a failed start.
   if (const auto compatible = check_stored_types(found.view); !compatible)
     return compatible.error();
+  describe_node(found);
   choose(found);
 
   auto view = found.view;
-  if (plan_.source == settings_source::file)
+  auto own = found.own;
+  if (plan_.source == settings_source::file) {
     view.settings.text = with_removed_services(plan_.file.settings, view.settings.text);
-  auto config = received_config(view, found.own, language_, plan_.source);
+    plan_.file_access = access_rules_of(plan_.file.settings);
+  } else {
+    plan_.withheld_ports = withhold_new_ports(own, view, found.file);
+  }
+  auto config = received_config(view, own, language_, plan_.source);
   if (!config) return config;
   if (found.storage != nullptr)
     plan_.kept_in_rocksdb = keep_records_in_rocksdb(*found.storage, *config);
@@ -108,47 +96,116 @@ result<cluster_config> node_start::configure(const sources& found) {
   return config;
 }
 
-/// Fills in the plan, and records the start.
-void node_start::choose(const sources& found) {
+// Suppose that the file of node a adds users, moves `admin` off loopback, and has a typing error.
+// The node runs with the stored settings, under which everybody is an operator, and must not offer
+// that at the new address.
+std::vector<std::string> node_start::withhold_new_ports(own_settings& own, const cluster_view& view,
+                                                        const result<cluster_config>& file) const {
+  // The error of an invalid file may be in the very key that was to protect the port.
+  const bool is_refused = plan_.file.is_applied && !file;
+  const bool is_stricter =
+      !own.file_settings.empty() &&
+      access_rules_of(own.file_settings).anonymous < access_rules_of(view.settings.text).anonymous;
+  if (!is_refused && !is_stricter) return {};
+
+  std::map<std::string, std::string> previous;
+  if (const auto* known = view.find(node_id_of(own.name))) {
+    previous = known->frontends;
+    previous["admin"] = known->admin;
+  }
+  auto ports = language_.frontend_keys;
+  ports.emplace_back("admin");
+  std::vector<std::string> withheld;
+  for (const auto& key : ports) {
+    if (!own.keys.contains(key)) continue;
+    const auto wanted = parse_endpoint(own.keys.at(key));
+    if (!wanted || (*wanted).is_loopback() || to_string(*wanted) == previous[key]) continue;
+    withheld.push_back(key);
+    own.keys[key] = withheld_address(previous[key], *wanted);
+    if (own.keys[key].empty()) own.keys.erase(key);
+  }
+  return withheld;
+}
+
+/// Gives the plan what the rules need to know about the node and its file.
+void node_start::describe_node(const sources& found) {
+  plan_.knows_cluster = true;
+  plan_.file.origin = found.own.file;
   plan_.file.settings = found.own.file_settings;
   plan_.file.users = found.file ? origin_of(*found.file).file_users : "";
   plan_.file.error = found.file ? "" : found.file.error().text;
-  plan_.has_empty_disk = !found.is_view_stored;
-  const auto choice_after = [&](const std::optional<start_record>& failed) {
-    auto assumed = plan_;
-    assumed.failed_start = failed;
-    return choose_source(
-        metadata::facts_about_file(assumed, found.view, node_id_of(found.own.name)));
-  };
 
-  // The start of another program says nothing about this one, which may be the fix.
-  auto previous = found.storage ? load_start_record(*found.storage) : std::nullopt;
-  if (previous && previous->build != build_) previous.reset();
-  plan_.source = choice_after(std::nullopt);
-  if (previous && previous->has_failed() && choice_after(previous) != plan_.source) {
-    plan_.source = choice_after(previous);
-    plan_.failed_start = previous;
+  plan_.has_stored_view = found.is_view_stored;
+  plan_.has_empty_disk = !found.is_view_stored;
+  const auto* known = found.view.find(node_id_of(found.own.name));
+  if (known != nullptr && found.storage != nullptr &&
+      has_replaced_directory(*known, load_directory_id(*found.storage)))
+    plan_.has_empty_disk = true;
+
+  auto language = language_;
+  language.read_tables = nullptr;
+  plan_.check_nodes = [language, uses_tls = found.own.keys.contains("tls")](
+                          const cluster_view& view, const std::string& settings) {
+    return check_nodes_could_start(view, settings, uses_tls, language,
+                                   [](const cluster_config&) { return status{done{}}; });
+  };
+}
+
+/// Chooses the source of the settings, and records the start.
+void node_start::choose(const sources& found) {
+  if (found.storage != nullptr) {
+    last_good_settings_ = load_last_good_settings(*found.storage);
+    previous_ = load_start_record(*found.storage);
   }
-  plan_.file_access = file_access_of(plan_, found, language_);
+  // The start of another program says nothing about this one, which may be the fix.
+  if (previous_ && previous_->build != build_) previous_.reset();
+
+  plan_.source = source_of(plan_, found);
+  if (previous_ && !previous_->is_proven) plan_ = fallback_after(*previous_, found).value_or(plan_);
 
   const bool takes_file = plan_.source == settings_source::file;
-  start_record record{hash_settings(takes_file ? plan_.file.settings : found.view.settings.text),
-                      build_};
-  // Settings that have failed once stay under suspicion until a start succeeds.
-  if (previous && previous->settings_hash == record.settings_hash)
-    record.is_proven = previous->is_proven && !previous->has_failed();
-  plan_.record = record;
-  plan_.has_other_source = choice_after(record) != plan_.source;
+  auto& record = plan_.record;
+  record = {hash_settings(takes_file ? plan_.file.settings : found.view.settings.text), build_};
+  record.is_proven =
+      previous_ && previous_->is_proven && previous_->settings_hash == record.settings_hash;
+  plan_.has_other_source = is_fallback() || fallback_after(record, found).has_value();
+  plan_.has_new_settings = takes_file || has_other_good_settings(found.view);
 
-  // A node with a full disk must still start. It then has no way back but the previous file.
-  if (found.storage != nullptr && store_start_record(*found.storage, record))
+  // A node that cannot write must still start. It then has no way back but the previous file.
+  if (found.storage == nullptr) return;
+  if (record.is_proven || store_start_record(*found.storage, record))
     directory_ = found.storage->real_path("");
+}
+
+/// Returns true if the node has last started well with other values than `view` has for a start.
+bool node_start::has_other_good_settings(const cluster_view& view) const {
+  const auto& stored = view.settings.text;
+  return !last_good_settings_.empty() &&
+         start_values_of(with_removed_services(last_good_settings_, stored)) !=
+             start_values_of(stored);
+}
+
+/// Returns the plan of the start that follows `failed`, or nullopt if it has the usual source.
+std::optional<start_plan> node_start::fallback_after(const start_record& failed,
+                                                     const sources& found) const {
+  auto next = plan_;
+  next.failed_start = failed;
+  next.source = source_of(next, found);
+  if (next.source != plan_.source) return next;
+
+  // A node that has joined may have no file, and the file of any node may be what was applied.
+  if (plan_.source == settings_source::file || !has_other_good_settings(found.view))
+    return std::nullopt;
+  next.file = {.origin = "its last good start", .settings = last_good_settings_};
+  next.source = source_of(next, found);
+  return next.source == settings_source::file ? std::optional{next} : std::nullopt;
 }
 
 void node_start::configure_seed(cluster_config& seed) const {
   auto plan = plan_;
   plan.file.settings = seed.file_settings();
   plan.file.users = origin_of(seed).file_users;
+  plan.record = {hash_settings(seed.file_settings()), build_};
   plan.file_access = access_rules_of(seed.file_settings());
   complete(seed, plan);
 }
@@ -162,10 +219,17 @@ void node_start::complete(cluster_config& config, const start_plan& plan) const 
 
 bool node_start::record_failure(disk& storage, const std::string& error) const {
   auto record = directory_ ? load_start_record(storage) : std::nullopt;
-  if (!record || record->is_finished) return false;
+  if (!record || record->is_proven) return false;
   record->error = error;
   // If the other source has just failed too, the two would alternate without a pause.
   return store_start_record(storage, *record) && plan_.has_other_source && !is_fallback();
+}
+
+void node_start::record_stop(disk& storage) const {
+  const auto record = directory_ ? load_start_record(storage) : std::nullopt;
+  if (!record || record->is_proven || !record->error.empty()) return;
+  // A record of no settings accuses none.
+  (void)store_start_record(storage, previous_.value_or(start_record{}));
 }
 
 }  // namespace understudy

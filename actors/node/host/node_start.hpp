@@ -37,17 +37,27 @@ class node_start {
   result<cluster_config> configure(const sources& found);
   /// Completes `seed`, the configuration of a node that knows no view.
   void configure_seed(cluster_config& seed) const;
+  /// Keeps the client ports of a node that runs the stored settings where `view` has them, if its
+  /// `file` opens them under stricter rules. Returns the keys of these ports.
+  std::vector<std::string> withhold_new_ports(own_settings& own, const cluster_view& view,
+                                              const result<cluster_config>& file) const;
 
   /// Returns the data directory in which the start is recorded, if it is.
   const std::optional<std::string>& directory() const { return directory_; }
   /// Returns true if the node runs the other source, because the previous start has failed.
   bool is_fallback() const { return plan_.failed_start.has_value(); }
-  /// Records that the node has ended with `error`, unless it had finished its start. Returns true
+  /// Records that the node has ended with `error`, unless its settings are proven. Returns true
   /// if the node should start again at once, with the other source.
   bool record_failure(disk& storage, const std::string& error) const;
+  /// Records that the node has stopped on request. If its start was under way and had no problem so
+  /// far, it counts neither as a success nor as a failure.
+  void record_stop(disk& storage) const;
 
  private:
+  void describe_node(const sources& found);
   void choose(const sources& found);
+  bool has_other_good_settings(const cluster_view& view) const;
+  std::optional<start_plan> fallback_after(const start_record& failed, const sources& found) const;
   void complete(cluster_config& config, const start_plan& plan) const;
 
   config_schema language_;
@@ -55,6 +65,8 @@ class node_start {
   std::string accepted_schema_change_;
   std::uint64_t build_;
   start_plan plan_;
+  std::optional<start_record> previous_;
+  std::string last_good_settings_;
   std::optional<std::string> directory_;
 };
 

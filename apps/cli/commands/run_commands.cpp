@@ -143,10 +143,9 @@ class run_subcommand final : public cli_command {
     std::optional<std::string> error;
     options_.on_failure = [&error](const std::string& text) { error = text; };
     const auto code = run_checked(start);
-    if (!error) return code;
-    if (record_failed_start(start, *error)) return start_again_code;
+    if (record_end(start, error)) return start_again_code;
     // The first source may have failed for a reason that passes, so a supervisor should try again.
-    return start.is_fallback() ? exit_failed : code;
+    return error && start.is_fallback() ? exit_failed : code;
   }
 
   /// Runs the nodes, and returns the exit code also if the program's own code throws.
@@ -206,7 +205,8 @@ class run_subcommand final : public cli_command {
       if (!file) return usage_error(file.error().text);
       if (!file->find_node(options_.node))
         return usage_error(unknown_node_message(*file, options_.node));
-      for (unsigned index = 1; index < options_.processes; ++index)
+      // In place of an invalid file, the nodes are those of the view, with these processes.
+      for (unsigned index = 1; index < options_.processes && !file->is_received(); ++index)
         if (const auto name = options_.node + "-" + std::to_string(index); file->find_node(name))
           return usage_error("--processes needs the name " + name +
                              ", which belongs to a node of " + join_.file + "; rename that node");

@@ -55,6 +55,11 @@ bool names_newer_directory(const cluster_view& view, node_id node, std::uint64_t
          directory_generation(holder->directory_id) >= directory_generation(id);
 }
 
+bool has_replaced_directory(const peer& node, std::uint64_t id) {
+  const auto known = node.directory_id;
+  return known != 0 && id != known && !descends_from_directory(id, known);
+}
+
 std::uint64_t load_directory_id(disk& storage) {
   auto stored = read_manifest(storage, directory_id_file(), message::Manifest::DIRECTORY_ID);
   return stored ? stored->content.getDirectoryId() : 0;

@@ -42,6 +42,8 @@ constexpr std::uint64_t directory_generation(std::uint64_t id) {
 /// Returns true if `view` names another directory than `id` or its original for `node`, and not an
 /// older one. Returns false if `id` is 0.
 bool names_newer_directory(const cluster_view& view, node_id node, std::uint64_t id);
+/// Returns true if the directory `id` is neither the one that `node` names, nor a copy of it.
+bool has_replaced_directory(const peer& node, std::uint64_t id);
 /// Returns the id of the data directory, or 0 if the id is missing or unreadable.
 std::uint64_t load_directory_id(disk& storage);
 /// Returns true if the files are copies, and open_directory_id() has not renewed the id since.

@@ -96,6 +96,7 @@ enum class finding_code : unsigned char {
   maintenance_not_stored,
   timing_differs,
   file_differs,
+  state_differs,
   hook_missing,
   hook_failed_before,
   address_unfit,

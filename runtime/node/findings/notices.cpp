@@ -123,8 +123,8 @@ finding restart_needed(const node_names& nodes, const std::string& key, std::siz
 
 finding start_failed(const node_names& nodes, const std::string& error) {
   const auto reason =
-      fmt::format("{} could not start with the cluster's settings, and {} own file: {}",
-                  join_names(nodes), agree(nodes, "runs with its", "run with their"), error);
+      fmt::format("{} could not start with the cluster's settings, and {} earlier ones: {}",
+                  join_names(nodes), agree(nodes, "runs", "run"), error);
   const auto next_step =
       fmt::format("correct the settings with `settings apply`; if they are right, restart {}",
                   join_names(nodes));
@@ -136,9 +136,17 @@ finding file_differs(const node_names& nodes, const std::string& keys) {
                                   agree(nodes, "file", "files"), join_names(nodes),
                                   agree(nodes, "differs", "differ"), keys);
   const auto* next_step =
-      "finish the rollout; if the cluster's settings are wrong, run `settings apply` with the "
-      "right file";
+      "run `settings apply` with the right file if the cluster's settings are wrong, and otherwise "
+      "update the files";
   return {finding_code::file_differs, nodes, reason, next_step, {keys}};
+}
+
+finding state_differs(const node_names& nodes, const std::string& service) {
+  const auto reason =
+      fmt::format("{} {} the records of {} in RocksDB, although state is \"memory\"",
+                  join_names(nodes), agree(nodes, "keeps", "keep"), service);
+  const auto* next_step = "reset one node at a time, as docs/operate/recovery.md describes";
+  return {finding_code::state_differs, nodes, reason, next_step, {service}};
 }
 
 finding services_not_added(const node_names& nodes, const std::string& additions,

@@ -38,9 +38,10 @@ struct long_link {
 /// `obstacle` says why the node cannot found or find a cluster, and may be empty.
 finding not_initialized(const node_names& nodes, const std::string& obstacle);
 finding restart_needed(const node_names& nodes, const std::string& key, std::size_t further_keys);
-/// The node runs with its own file, because its start with the stored settings has failed.
+/// The node runs with earlier settings, because its start with the stored settings has failed.
 finding start_failed(const node_names& nodes, const std::string& error);
 finding file_differs(const node_names& nodes, const std::string& keys);
+finding state_differs(const node_names& nodes, const std::string& service);
 /// `additions` is "services" or "settings".
 finding services_not_added(const node_names& nodes, const std::string& additions,
                            const std::string& cause, const std::string& next_step);

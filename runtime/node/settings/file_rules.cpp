@@ -22,8 +22,8 @@ file_step next_file_step(const file_facts& file, const running_facts& node) {
     if (!file.refusal.empty())
       return has_started_with_file ? file_step::restart : file_step::report_refusal;
     const bool runs_file =
-        has_started_with_file || (file.equals_stored_settings && !node.needs_restart);
-    if (!runs_file) return file_step::restart;
+        has_started_with_file || (!file.differs_in_start_keys && !node.needs_restart);
+    if (!runs_file) return file_step::report_refusal;
     return node.has_started ? file_step::commit : file_step::await_start;
   }
 
@@ -32,7 +32,7 @@ file_step next_file_step(const file_facts& file, const running_facts& node) {
   return file_step::none;
 }
 
-status check_file_fits_data(const std::string& stored, const std::string& file) {
+status check_file_may_run(const std::string& stored, const std::string& file, bool is_new) {
   if (const auto checked = check_settings_change(stored, file); !checked) return checked.error();
 
   // That check passes any file if it cannot parse `stored`. The texts must then agree.
@@ -42,7 +42,10 @@ status check_file_fits_data(const std::string& stored, const std::string& file) 
     if (row == nullptr) continue;
     if (!is_checked && row->effect == takes_effect::never)
       return failure{errc::invalid_config, each.key + " cannot change in this cluster"};
-    if (row->name == "state" && each.before == "\"rocksdb\"")
+    // An old file must not undo the introduction of TLS.
+    if (!is_new && each.key == "cluster.insecure" && each.after == "true")
+      return failure{errc::invalid_config, "the cluster's settings no longer say insecure"};
+    if (is_new && row->name == "state" && each.before == "\"rocksdb\"")
       return failure{errc::invalid_config,
                      each.key +
                          " cannot leave \"rocksdb\" by a file, because the snapshots contain no "

@@ -35,8 +35,9 @@ struct file_facts {
   /// Why the node must not run the file, or empty.
   std::string refusal = {};
   bool equals_stored_settings = false;
-  bool has_file_failed = false;    ///< True if the previous start has failed with the file.
-  bool has_stored_failed = false;  ///< Likewise, with the settings that are stored now.
+  bool differs_in_start_keys = false;  ///< False if a running node could follow each difference.
+  bool has_file_failed = false;        ///< True if the previous start has failed with the file.
+  bool has_stored_failed = false;      ///< Likewise, with the settings that are stored now.
 };
 
 /// The facts about a node that runs.
@@ -70,7 +71,7 @@ settings_source choose_source(const file_facts& file);
 /// | has failed                                 | a database that is missing   | report_refusal  |
 /// | is new and refused, but runs               | a node has left meanwhile    | restart         |
 /// | is new and refused                         | a typing error               | report_refusal  |
-/// | is new, and does not run                   | a node has joined meanwhile  | restart         |
+/// | is new, and does not run                   | it was refused at the start  | report_refusal  |
 /// | is new, and the start has not finished     | an actor that fails          | await_start     |
 /// | is new                                     | a rollout or a rollback      | commit          |
 /// | is not recorded for this node              | a later pod, or a join       | record          |
@@ -78,8 +79,9 @@ settings_source choose_source(const file_facts& file);
 /// | any other                                  | a plain restart              | none            |
 file_step next_file_step(const file_facts& file, const running_facts& node);
 
-/// Checks that a node could run the settings `file` on the data of a cluster with the settings
-/// `stored`, which this version of the program need not be able to parse.
-status check_file_fits_data(const std::string& stored, const std::string& file);
+/// Checks that a node may run the settings `file` in a cluster with the settings `stored`, which
+/// this version of the program need not be able to parse. A file that is not `is_new` serves only
+/// as a fallback.
+status check_file_may_run(const std::string& stored, const std::string& file, bool is_new);
 
 }  // namespace understudy

@@ -22,7 +22,8 @@ bool is_used_by(const cluster_config& node, const std::string& key) {
 /// Returns the plan of `started`. A test may have filled in the configuration without one.
 start_plan plan_of(const cluster_config& started) {
   if (const auto& plan = origin_of(started).plan) return *plan;
-  if (started.is_received()) return {.source = settings_source::stored, .has_empty_disk = false};
+  if (started.is_received())
+    return {.source = settings_source::stored, .has_empty_disk = false, .has_stored_view = true};
   return {};
 }
 
@@ -60,11 +61,11 @@ node_settings::node_settings(cluster_config started, understudy::repair repair,
                        has_plain_port_beyond_loopback(started_)),
       current_(std::make_shared<const snapshot>(
           snapshot{{origin_of(started_).shared_settings}, {}, started_})) {
-  step = plan_.record ? file_step::await_start : file_step::none;
-  is_recording_start = plan_.has_other_source && !plan_.record->is_proven;
+  step = plan_.knows_cluster ? file_step::await_start : file_step::none;
+  is_recording_start = plan_.has_other_source && !plan_.record.is_proven;
 
   // The cluster exists, and its rules may be stricter than those with which the node has started.
-  if (plan_.record && file_access_) {
+  if (plan_.knows_cluster && file_access_) {
     users_->await_cluster(user_role::none);
     return;
   }
@@ -74,7 +75,7 @@ node_settings::node_settings(cluster_config started, understudy::repair repair,
   // ended. A node with a stored view ignores the file's users, and waits for the cluster's.
   const auto anonymous = anonymous_role_of(started_);
   auto own = user_table::parse(origin_of(started_).file_users, started_.users, anonymous);
-  if (own && (started_.users.empty() || plan_.has_empty_disk))
+  if (own && (started_.users.empty() || !plan_.has_stored_view))
     users_->replace(std::move(*own));
   else
     users_->await_cluster(anonymous);
@@ -135,7 +136,7 @@ void node_settings::adopt_settings(snapshot& next) {
 
   // The node cannot wait for the operator's restart if it has guessed the settings from its file,
   // or if its replicas have the wrong files.
-  const bool has_guessed_wrong = !has_followed_ && plan_.has_empty_disk && !differences.empty();
+  const bool has_guessed_wrong = !has_followed_ && !plan_.has_stored_view && !differences.empty();
   const bool has_wrong_files = std::ranges::any_of(
       started_.services,
       [&next](const service_config& each) { return needs_new_files(each, next.parsed); });
@@ -151,7 +152,7 @@ void node_settings::adopt_access(snapshot& next) {
   next.parsed.http_hosts = rules.http_hosts;
   next.parsed.http_origins = rules.http_origins;
   // A node that knew no cluster has only guessed its rules, which the next start corrects.
-  if (file_access_ && !plan_.record) next.needs_new_start = true;
+  if (file_access_ && !plan_.knows_cluster) next.needs_new_start = true;
 
   auto table = user_table::parse(next.users.text, "the cluster's users", rules.anonymous);
   if (!table) {

@@ -29,7 +29,8 @@
 
 namespace understudy {
 
-/// Only the event loop may call the functions that are not const, and use the rates.
+/// Other threads than the event loop may use only current(), started(), plan(),
+/// runs_unstored_file() and the atomic members.
 class node_settings {
  public:
   /// The settings and users that are in effect, including a pending repair.
@@ -59,6 +60,8 @@ class node_settings {
   const start_plan& plan() const { return plan_; }
   /// Returns true while the rules of the node's file refuse what those of the cluster would allow.
   bool is_restricted_by_file() const { return file_access_.has_value(); }
+  /// Returns true while the node's file drops TLS, and the cluster has not agreed.
+  bool refuses_clients() const { return awaits_insecure_; }
   /// Returns true while the node runs settings that the cluster has not stored, and may never
   /// store.
   bool runs_unstored_file() const;

@@ -2,6 +2,7 @@
 
 #include "runtime/core/printable.hpp"
 #include "runtime/node/cluster/cluster_identity.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 
@@ -15,10 +16,14 @@ namespace {
 
 constexpr std::size_t start_record_bytes_max = 1024;
 
-/// The file is in the directory of the cluster id, because anything else would keep the node from
+/// The files are in the directory of the cluster id, because anything else would keep the node from
 /// claiming the data directory as an empty one.
 std::string start_record_path() {
   return std::string{cluster_id_directory} + "/START";
+}
+
+std::string last_good_settings_path() {
+  return std::string{cluster_id_directory} + "/SETTINGS";
 }
 
 }  // namespace
@@ -28,7 +33,7 @@ std::optional<start_record> load_start_record(disk& storage) {
   if (!content) return std::nullopt;
   std::istringstream in{*content};
   start_record record;
-  in >> record.settings_hash >> record.build >> record.is_proven >> record.is_finished;
+  in >> record.settings_hash >> record.build >> record.is_proven;
   if (!in) return std::nullopt;
   std::getline(in >> std::ws, record.error);
   record.error = printable(record.error);
@@ -37,9 +42,24 @@ std::optional<start_record> load_start_record(disk& storage) {
 
 status store_start_record(disk& storage, const start_record& record) {
   if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
-  return replace_file(storage, start_record_path(),
-                      fmt::format("{} {} {:d} {:d}\n{}\n", record.settings_hash, record.build,
-                                  record.is_proven, record.is_finished, printable(record.error)));
+  const auto stored =
+      replace_file(storage, start_record_path(),
+                   fmt::format("{} {} {:d}\n{}\n", record.settings_hash, record.build,
+                               record.is_proven, printable(record.error)));
+  // The way back must also work on a disk that fills up until the next start.
+  if (stored) (void)reserve_replacement(storage, start_record_path(), start_record_bytes_max);
+  return stored;
+}
+
+// The file has the format of a view, for the sake of its checksum.
+std::string load_last_good_settings(disk& storage) {
+  const auto stored = load_view(storage, last_good_settings_path());
+  return stored ? (*stored).settings.text : "";
+}
+
+status store_last_good_settings(disk& storage, const std::string& text) {
+  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
+  return store_view(storage, {.settings = {text}}, last_good_settings_path());
 }
 
 }  // namespace understudy

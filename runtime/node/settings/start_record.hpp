@@ -1,8 +1,9 @@
 #pragma once
-/// The record of a node's latest start, from which the next start learns that it has failed.
+/// What a node keeps on its disk about its starts, so that the next start finds a way back.
 ///
-/// A node writes the record before the program sees any setting, and finishes it once its replicas
-/// are open and its actors have started. A crash in between needs no handler to be noticed.
+/// A node records a start before the program sees any setting, and marks the record as proven once
+/// its replicas are open and its actors have started. A crash in between therefore needs no handler
+/// to be noticed. All functions block.
 
 #include "runtime/ports/disk.hpp"
 
@@ -15,21 +16,21 @@ namespace understudy {
 struct start_record {
   std::uint64_t settings_hash = 0;  ///< The result of hash_settings().
   std::uint64_t build = 0;          ///< Identifies the program.
-  /// True once a start of this program with these settings has succeeded on the node.
+  /// True once this program has started with these settings on the node. A later failure then has
+  /// another cause, such as a port in use or a `kill`, which other settings would not cure.
   bool is_proven = false;
-  bool is_finished = false;  ///< True once this start has succeeded.
-  std::string error = {};    ///< Why this start has failed, if the node knows.
-
-  /// Returns true if the settings are under suspicion. An unexplained end counts only against
-  /// settings that have never worked, because it may also be a power failure or a `kill`.
-  bool has_failed() const { return !is_finished && (!is_proven || !error.empty()); }
+  std::string error = {};  ///< Why the start has failed, if the node knows.
 
   friend bool operator==(const start_record&, const start_record&) = default;
 };
 
-/// Returns nullopt if the record is missing or damaged. Blocks.
+/// Returns nullopt if the record is missing or damaged.
 std::optional<start_record> load_start_record(disk& storage);
-/// Replaces the record. Blocks.
 status store_start_record(disk& storage, const start_record& record);
+
+/// Returns the shared settings of the last start that has succeeded and found a leader, or an empty
+/// string.
+std::string load_last_good_settings(disk& storage);
+status store_last_good_settings(disk& storage, const std::string& text);
 
 }  // namespace understudy

@@ -57,8 +57,10 @@ TEST(FileRules, ChooseTheSourceAndTheStep) {
 
 TEST(FileRules, CommitOnlyAFileWithWhichTheNodeHasStarted) {
   EXPECT_EQ(next_file_step({file_age::is_new}, {from_file}), file_step::await_start);
-  EXPECT_EQ(next_file_step({file_age::is_new}, {.source = from_view, .has_started = true}),
-            file_step::restart);
+  const running_facts with_stored{.source = from_view, .has_started = true};
+  EXPECT_EQ(next_file_step({.age = file_age::is_new, .differs_in_start_keys = true}, with_stored),
+            file_step::report_refusal);
+  EXPECT_EQ(next_file_step({file_age::is_new}, with_stored), file_step::commit) << "only live keys";
   EXPECT_EQ(next_file_step({file_age::is_new, "too few nodes"}, {from_file}), file_step::restart);
 }
 
@@ -72,12 +74,19 @@ TEST(FileRules, RefuseAFileThatTheDataForbids) {
   const std::string file = "cluster.name = 'demo'\nservice.kv.replicas = 3\n";
   const std::string of_later_release = "log.later_key = 1\n";
   for (const auto& stored : {file, file + of_later_release}) {
-    EXPECT_TRUE(check_file_fits_data(stored, file + "timing.phi_threshold = 3"));
-    EXPECT_TRUE(check_file_fits_data(stored, file + "service.kv.state = 'rocksdb'"));
-    EXPECT_FALSE(check_file_fits_data(stored + "service.kv.state = 'rocksdb'", file));
+    EXPECT_TRUE(check_file_may_run(stored, file + "timing.phi_threshold = 3", true));
+    EXPECT_TRUE(check_file_may_run(stored, file + "service.kv.state = 'rocksdb'", true));
+    EXPECT_FALSE(check_file_may_run(stored + "service.kv.state = 'rocksdb'", file, true));
     for (const auto* key : {"partitions = 2", "replication = 'leaderless'"})
-      EXPECT_FALSE(check_file_fits_data(stored, file + "service.kv." + key)) << key;
+      EXPECT_FALSE(check_file_may_run(stored, file + "service.kv." + key, true)) << key;
   }
+}
+
+TEST(FileRules, LetAnOldFileLeaveRocksDbButNotTls) {
+  const std::string file = "cluster.name = 'demo'\nservice.kv.replicas = 3\n";
+  EXPECT_TRUE(check_file_may_run(file + "service.kv.state = 'rocksdb'", file, false));
+  EXPECT_FALSE(check_file_may_run(file, file + "cluster.insecure = true", false));
+  EXPECT_TRUE(check_file_may_run(file, file + "cluster.insecure = true", true));
 }
 
 TEST(AccessRules, AreReadFromSettingsThatAreOtherwiseInvalid) {

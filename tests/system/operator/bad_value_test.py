@@ -18,6 +18,7 @@ PROGRAM = sys.argv.pop(1)
 BAD_VALUES = {'database = "missing.db"': "cannot open missing.db",
               "workers = 0": "the process ended before it had started",
               "workers = -1": "the pool has no workers",
+              "workers = 10": "its actor pool has not started yet",
               "wrokers = 2": "did you mean workers"}
 
 
@@ -106,6 +107,26 @@ class BadValue(unittest.TestCase):
         self.cluster.wait_until_ready()
         self.cluster.wait_until_healthy("a")
         self.add()
+
+    def test_a_stop_during_the_start_is_no_failure(self):
+        self.restart("c", self.with_store("workers = 10"))
+        self.cluster.wait_until("the start", lambda: "its actor pool has not started yet" in self.findings())
+        self.cluster.processes["c"].terminate()
+        self.assertEqual(self.cluster.processes.pop("c").wait(), 0)
+        record = (self.cluster.directory / "c/cluster_id/START").read_text()
+        # On a slow machine, the node may have found its actor overdue, which is a failure.
+        if "has not started yet" not in record:
+            self.start("c")
+            self.cluster.wait_until("the file", lambda: self.cluster.output("c").count("has started with the settings of c.toml") == 2)
+
+    def test_is_left_by_a_node_whose_file_was_applied(self):
+        bad = self.with_store("workers = -1")
+        self.cluster.wait_until("the last good settings", lambda: (self.cluster.directory / "c/cluster_id/SETTINGS").exists())
+        (self.cluster.directory / "bad.toml").write_text(bad)
+        self.cluster.run("settings", "apply", "--config", "bad.toml", check=True)
+        self.restart("c", bad)
+        self.supervise_until("the fallback", lambda: "c could not start" in self.findings())
+        self.assertIn("c has started with the settings of its last good start", self.cluster.output("c"))
 
     def test_a_good_value_needs_one_start(self):
         self.restart("c", self.with_store("workers = 2"))

@@ -1,7 +1,8 @@
 // Counters whose program has a table of its own, [store], with values that are valid, but with
 // which the program cannot start:
 // - `database` names a file that the factory opens.
-// - With `workers = 0`, the start() of an actor crashes, and with -1, it throws.
+// - With `workers = 0`, the start() of an actor crashes. With -1 it throws, and with 10 it never
+//   ends.
 #include <understudy/app.hpp>
 #include <understudy/config_reader.hpp>
 
@@ -27,9 +28,10 @@ void read_store(const understudy::toml_reader& file, const understudy::cluster_c
 }
 
 struct pool : understudy::actor {
-  void start() {
+  understudy::coroutine<> start() {
     if (settings.workers == 0) std::raise(SIGFPE);
     if (settings.workers < 0) throw std::runtime_error{"the pool has no workers"};
+    if (settings.workers == 10) co_await after(std::chrono::hours{1});
   }
 };
 

@@ -7,10 +7,12 @@ Usage: undo_test.py KV_PROGRAM WORKERS_PROGRAM [TEST...]
 import os
 import pathlib
 import signal
+import socket
 import subprocess
 import sys
 import time
 import unittest
+import urllib.request
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
@@ -81,7 +83,7 @@ class Settings(unittest.TestCase):
 
             # The command asks for the change on purpose. A node then keeps its records until it is reset.
             cluster.run("settings", "apply", "--config", cluster.config.name, check=True)
-            cluster.wait_until("the restart", lambda: "c keeps the records of kv in RocksDB" in cluster.output("c"))
+            cluster.wait_until("the restart", lambda: "the records of kv in RocksDB" in str(cluster.overview("a")))
             cluster.wait_until_ready()
             self.assertEqual(redis(cluster, "c", "DBSIZE"), "8")
 
@@ -95,18 +97,46 @@ class Settings(unittest.TestCase):
             cluster.kill_all()
 
             def stranger():
-                return cluster.request("a", "GET", "/api/v1/users")[0]
+                """Returns the status at an address that only a node on 0.0.0.0 serves."""
+                try:
+                    return urllib.request.urlopen(f"http://127.0.0.2:{cluster.ports['a']}/api/v1/users").status
+                except urllib.error.HTTPError as error:
+                    return error.code
 
-            for text in (new.replace("profile", "profil"), new):
-                restart(cluster, "a", text)
-                self.assertIn(cluster.wait_until("the port", stranger), (401, 503))
+            restart(cluster, "a", new.replace("profile", "profil"))
+            cluster.wait_until("the previous port", lambda: cluster.get("a", "/healthz"))
+            self.assertRaises(OSError, stranger)
+            restart(cluster, "a", new)
+            self.assertIn(cluster.wait_until("the new port", stranger), (401, 503))
             cluster.start("bc")
             cluster.wait_until_ready()
             self.assertEqual(stranger(), 401)
             self.assertEqual(cluster.request("a", "GET", "/api/v1/users", None, {"Authorization": "Bearer " + secret})[0], 200)
 
             restart(cluster, "a", old)
-            cluster.wait_until("the rollback", lambda: stranger() == 200)
+            cluster.wait_until("the rollback", lambda: cluster.get("a", "/api/v1/users"))
+
+    def test_a_stranger_cannot_use_the_port_of_a_node_that_joins_with_users(self):
+        with Cluster(PROGRAM, SETTINGS, "a", joiners="b") as cluster:
+            cluster.start("a")
+            cluster.wait_until_ready()
+            (cluster.directory / "new.toml").write_text('[cluster]\nname = "test"\nusers = "users.toml"\n' + SETTINGS)
+            cluster.start("b", "--config=new.toml", "--redis=0.0.0.0:6379")
+            cluster.wait_until_ready()
+            self.assertIn("b has not opened the new address of redis", cluster.output("b"))
+            self.assertRaises(OSError, socket.create_connection, ("127.0.0.1", 6379))
+
+    def test_further_processes_outlast_a_typing_error(self):
+        with Cluster(PROGRAM, SETTINGS, "a", ports_per_address=2) as cluster:
+            cluster.start("a", "--apply-settings", "--processes=2")
+            cluster.wait_until("the join", lambda: "a-1 is up" in cluster.output("a"))
+            cluster.processes["a"].terminate()
+            cluster.processes["a"].wait()
+            cluster.config.write_text(cluster.config.read_text().replace("profile", "profil"))
+            cluster.start("a", "--apply-settings", "--processes=2")
+            cluster.wait_until("the finding", lambda: "a and a-1 cannot add" in str(cluster.overview("a")))
+            cluster.processes["a"].terminate()
+            cluster.processes["a"].wait()
 
     def test_a_node_without_a_file_compares_none(self):
         with Cluster(WORKERS, "", "a", joiners="b") as cluster:

@@ -79,7 +79,7 @@ speed_monitor::speed_monitor(const node_context& node)
 /// heartbeats may be handled before that tick has measured the pause.
 duration speed_monitor::own_delay() const {
   return traffic_.backlog() +
-         4 * std::max({loop_delays_[0], loop_delays_[1], node_.ports.clock->now() - tick_due_});
+         4 * std::max(std::ranges::max(loop_delays_), node_.ports.clock->now() - tick_due_);
 }
 
 void speed_monitor::write(node_id to, message::Heartbeat::Times::Builder out) const {
@@ -151,8 +151,7 @@ bool speed_monitor::tick() {
 
   // Measure the load of this node, which explains a part of each delay.
   ++ticks_;
-  if (ticks_ % link_meter::block_samples == 0) loop_delays_ = {loop_delays_[1], duration{}};
-  loop_delays_[1] = std::max(loop_delays_[1], now - tick_due_);
+  loop_delays_[ticks_ % loop_delays_.size()] = std::max(now - tick_due_, duration{});
   traffic_.add(node_.observed->speeds.take_sent_bytes(), now - tick_due_ + node_.timing.heartbeat);
   tick_due_ = now + node_.timing.heartbeat;
   if (node_.ports.disk) syncs_.add(node_.ports.disk->activity(), now);

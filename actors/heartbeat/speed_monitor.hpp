@@ -55,8 +55,9 @@ class speed_monitor {
   metrics::gauge sync_gauge_;
   std::uint64_t ticks_ = 0;
   time_point tick_due_;
-  /// The longest delay of a tick, in the previous and in the current block of ticks.
-  std::array<duration, 2> loop_delays_{};
+  /// The delays of the last ticks, which span the round trip of a heartbeat. A longer memory would
+  /// let one pause of the process excuse a slow link for many seconds.
+  std::array<duration, 4> loop_delays_{};
   traffic_meter traffic_{2 * node_.timing.request_timeout};
 };
 

@@ -25,6 +25,9 @@ namespace understudy::metadata {
 
 namespace {
 
+/// The free space that the small files of a recovery need.
+constexpr std::uint64_t recovery_bytes_min = 1u << 20;
+
 using replica_status = message::ServiceStatus::Reader;
 /// The replicas of one partition on the surviving nodes, by the name of the node.
 using surviving_replicas = std::map<std::string, replica_status>;
@@ -127,6 +130,7 @@ class recovery_planner {
           "restore a backup");
     if (const auto resolved = resolve_names(lost); !resolved) return resolved.error();
     if (const auto present = check_survivors(); !present) return present.error();
+    if (const auto spacious = check_disks(); !spacious) return spacious.error();
     plan_.order.view_version = view_.version;
 
     // Raft groups are judged by their logs, and all other groups by their assignments.
@@ -201,6 +205,18 @@ class recovery_planner {
         fmt::format("no status from {}, which may have newer data than the other nodes; start each "
                     "such node, or add it to --lost if its disk will not return",
                     fmt::join(silent, ", ")));
+  }
+
+  /// Fails if a survivor has a full disk, because a replica that cannot record the recovery ends
+  /// its node.
+  status check_disks() const {
+    for (const auto& [name, reported] : statuses_) {
+      const auto disk = reported.getDisk();
+      if (disk.getLimit() > 0 && disk.getUsed() + recovery_bytes_min > disk.getLimit())
+        return refused_recovery("the disk of " + name + " is full; free at least 1 MiB on it, " +
+                                "outside its data directory, and repeat the command");
+    }
+    return done{};
   }
 
   /// Adds a partition to the plan. `outcome` tells the operator what becomes of it.

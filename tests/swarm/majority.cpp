@@ -33,7 +33,7 @@ std::set<std::string> groups_that_survive(deployment& cluster, const nodes_by_ho
     for (std::uint32_t i = 0; i < partitions.size(); ++i)
       for (const auto& [host, nodes] : hosts) {
         const auto& group = partitions[i];
-        auto rest = group.voters;
+        auto rest = group.voters - group.departed;
         for (std::size_t n = 0; n < health.nodes.size(); ++n)
           rest -= group.replicas[n].is_voter && std::ranges::count(nodes, health.nodes[n].name) > 0;
         if (group.needed != group.voters / 2 + 1 || rest < group.needed)

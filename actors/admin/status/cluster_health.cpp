@@ -679,8 +679,11 @@ stop_effect effect_of_stop(const partition_health& group, const std::vector<node
     if (turns[i] == stop_turn::later && is_caught_up) rest.push_back(links.ids[i]);
   }
 
-  // Waiting is pointless if no vote goes, or if the other voters could never form a quorum.
-  if (!takes_vote || group.voters < going + group.needed) return stop_effect::harmless;
+  // Waiting is pointless if no vote goes, or if the other voters could never form a quorum. A voter
+  // whose node has left the cluster never returns, so it counts only while a move replaces it.
+  const bool is_rebuilding = std::ranges::any_of(group.replicas, &replica_health::is_moving);
+  const auto possible_voters = group.voters - (is_rebuilding ? 0 : group.departed);
+  if (!takes_vote || possible_voters < going + group.needed) return stop_effect::harmless;
   if (running < group.needed) return stop_effect::already_down;
 
   // One of the remaining voters must be able to collect a quorum over the links that work.

@@ -587,14 +587,14 @@ TEST_F(Verdict, ListsTheTimeUntilARebuildAndUnevenZones) {
   EXPECT_THAT(node_list(&controller), HasSubstr("zone east is smaller than zone west"));
 }
 
-TEST_F(Verdict, NamesTheNodesThatLackAServiceOrStillStoreADroppedService) {
+TEST_F(Verdict, NamesTheNodesThatLackAServiceUntilAllDo) {
   add_fourth_node();
   view.placements["old"].partitions = {{.replicas = ids("ab")}};
   view.nodes[0].missing_groups = {"old"};
   const controller_report controller;
   EXPECT_THAT(node_list(&controller), HasSubstr("does not run on a, so its moves may wait"));
   for (auto& each : view.nodes) each.missing_groups = {"old"};
-  EXPECT_THAT(node_list(&controller), HasSubstr("any more; its records stay on a and b"));
+  EXPECT_THAT(node_list(&controller), testing::Not(HasSubstr("does not run on")));
 }
 
 /// The readiness of the nodes of a cluster with kv on a, b and c, and a proxy on d.

@@ -377,6 +377,7 @@ void replica_core::tick() {
     open_->fetcher.tick(log.is_full() ? std::nullopt : peers.snapshot_source());
   open_->provider.tick(peers);
   open_->data->requests().keys().expire(self_.node().cluster_time_ms());
+  open_->compactor.check_retention();
   if (!snapshotting_) write_snapshot();
 
   // The records are inconsistent during a merge, so nothing may be decided from them.

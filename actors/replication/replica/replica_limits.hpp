@@ -26,6 +26,8 @@ struct replica_limits {
   std::uint64_t snapshot_bytes;
   /// Bytes per second at which a snapshot is written, or sent to one peer.
   live_rate snapshot_rate;
+  /// Differs between the replicas, and stays the same at each start. See snapshot_schedule.hpp.
+  std::uint64_t snapshot_phase = 0;
   /// Maximum size of the loss journal, the on-disk record of discarded writes.
   std::uint64_t loss_journal_bytes;
   /// Bytes of a snapshot that are written or sent in one step.

@@ -165,6 +165,10 @@ class change_log {
   /// Only whole segment files are deleted, so fewer entries than requested may be discarded. A
   /// crash may undo the compaction.
   virtual void compact(log_index up_to, const log_retention& retention) = 0;
+  /// Lets compact() discard all present entries within `age`, however little is appended later:
+  /// starts a new segment if the current one has entries, and the disk has room. Segments from
+  /// before the log was opened have an unknown age, and count as expired from now on.
+  virtual void rotate(duration age) = 0;
   /// Discards all entries and continues the log after `last`. A durable snapshot must cover `last`,
   /// whose epoch is `epoch`. The reset is visible immediately and becomes durable asynchronously.
   /// The vote is preserved.

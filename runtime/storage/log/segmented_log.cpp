@@ -131,7 +131,7 @@ status segmented_log::start(recovered_log recovered) {
   durable_ = epochs_.last();
   synced_ = epochs_.last();
   for (const auto& segment : recovered.segments) {
-    segments_.push_back({segment.name, segment.size, clock_->now()});
+    segments_.push_back({segment.name, segment.size, clock_->now(), /*is_recovered=*/true});
     sealed_bytes_ += segment.size;
   }
   obsolete_ = std::move(recovered.skipped_segments);
@@ -150,6 +150,7 @@ status segmented_log::start(recovered_log recovered) {
       files_->storage->open(path_in(files_->directory, newest.name), open_mode::read_write);
   if (!opened) return opened.error();
   sealed_bytes_ -= newest.size;
+  segments_.back().is_recovered = false;
   current_ = segment_file{newest.name, std::shared_ptr<file>{std::move(*opened)}, newest.size};
   current_end_ = newest.content.end;
   watch_.start_at(
@@ -296,6 +297,24 @@ void segmented_log::compact(log_index up_to, const log_retention& retention) {
   locations_.compact_through(compacted_through);
   cache_.compact_through(compacted_through);
   remove_obsolete_segments();
+}
+
+void segmented_log::rotate(duration age) {
+  // Otherwise a node that restarts each day would never find a segment old enough.
+  for (auto& each : segments_)
+    if (each.is_recovered) each.filled_at = std::min(each.filled_at, clock_->now() - age);
+  if (options_.redo) options_.redo->erase_copies_older_than(age);
+
+  // The next segment must be ready, or a full disk would leave no room for votes and deletes.
+  if (failure_ || !current_ || !next_segment_ || full_) return;
+  const bool has_entries = locations_.first() <= locations_.last() &&
+                           locations_.at(locations_.last()).segment == current_->name.number;
+  // A segment that start() has closed keeps the evidence of a copy until the owner writes.
+  if (!has_entries || current_->capacity == current_end_) return;
+
+  // A segment begins only with a write, and repeating the vote changes nothing.
+  current_->capacity = current_end_;
+  store_vote(vote_, {});
 }
 
 void segmented_log::store_vote(understudy::vote new_vote, std::function<void()> callback) {

@@ -73,6 +73,7 @@ class segmented_log final : public change_log {
   void truncate_after(log_index last) override;
   void store_vote(understudy::vote new_vote, std::function<void()> callback) override;
   void compact(log_index up_to, const log_retention& retention) override;
+  void rotate(duration age) override;
   void reset_after(log_index last, understudy::epoch epoch) override;
   status replay(log_index first, log_index last,
                 const std::function<void(const log_entry&)>& visit) const override;
@@ -91,7 +92,8 @@ class segmented_log final : public change_log {
   struct used_segment {
     segment_name name;
     std::uint64_t bytes;
-    time_point filled_at;  ///< when the segment became full, or when the log started
+    time_point filled_at;       ///< when the segment became full, or when the log started
+    bool is_recovered = false;  ///< True if the segment was already full when the log started.
   };
   struct pending_vote {
     std::uint64_t operation;

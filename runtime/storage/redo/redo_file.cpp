@@ -131,6 +131,12 @@ status redo_file::clear() {
   return file_.handle->sync();
 }
 
+status redo_file::erase() {
+  if (auto cleared = clear(); !cleared) return cleared;
+  if (auto written = write_zeros(*file_.handle, end_, file_.capacity); !written) return written;
+  return file_.handle->sync();
+}
+
 result<redo_content> decode_redo_file(std::span<const std::byte> bytes, const segment_name& name) {
   if (const auto version = peek_format_version(bytes); version && *version > log_format_version)
     return newer_format_error(path_in(redo_directory, name), "written in log format", *version,

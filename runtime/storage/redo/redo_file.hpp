@@ -61,6 +61,8 @@ class redo_file {
   status append(std::string_view batch);
   /// Discards all batches. The file is durably empty on return.
   status clear();
+  /// Like clear(), and also overwrites the bytes of all earlier batches.
+  status erase();
 
  private:
   redo_file(disk& storage, segment_file file);

@@ -142,6 +142,7 @@ void redo_log::append(half& target, const std::vector<group_write*>& items) {
     add_to_batch(payload_, {item->files->directory, item->segment, item->offset, data});
   }
   if (payload_.empty()) return;
+  if (!target.used_since) target.used_since = clock_->now();
 
   // One sync makes all of these writes durable, or fails them all.
   const auto appended = target.file.append(payload_);
@@ -245,6 +246,22 @@ void redo_log::on_log_closed(const std::shared_ptr<log_files>& files) {
                  {}, {});
 }
 
+void redo_log::erase_copies_older_than(duration age) {
+  if (phase_ != phase::appending) return;
+  const auto item = [self = shared_from_this(), limit = clock_->now() - age] {
+    {
+      const std::lock_guard lock{self->write_mutex_};
+      for (auto& each : self->halves_) {
+        if (!each.used_since || *each.used_since > limit) continue;
+        each.awaits_checkpoint = true;
+        each.awaits_erasure = true;
+      }
+    }
+    self->checkpoint();
+  };
+  executor_->run(lane::sync, item, {}, {});
+}
+
 bool redo_log::holds_writes_of(const std::string& directory) const {
   const std::lock_guard lock{write_mutex_};
   return std::ranges::any_of(halves_,
@@ -268,6 +285,7 @@ void redo_log::checkpoint() {
     std::unique_lock lock{write_mutex_};
     if (phase_ != phase::appending || !each.awaits_checkpoint) continue;
     const auto logs = each.logs;
+    const bool erases = std::exchange(each.awaits_erasure, false);
     lock.unlock();
 
     // The copies may go only once the segments are synced. No batch enters a file that awaits its
@@ -278,7 +296,7 @@ void redo_log::checkpoint() {
       step = log.files->sync_for_checkpoint(*log.unsynced_segment);
       if (step) log.marks->advance(log.end_mark);
     }
-    if (step) step = each.file.clear();
+    if (step) step = erases ? each.file.erase() : each.file.clear();
     lock.lock();
     if (!step) {
       fail(step.error());
@@ -286,6 +304,7 @@ void redo_log::checkpoint() {
     }
     each.logs.clear();
     each.awaits_checkpoint = false;
+    if (erases) each.used_since.reset();
   }
 }
 

@@ -29,6 +29,7 @@
 #include <atomic>
 #include <map>
 #include <mutex>
+#include <optional>
 
 namespace understudy {
 
@@ -53,6 +54,9 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
   status flush(const std::string& directory);
   /// Starts a checkpoint for a log that was closed, and redo logs no further write of the log.
   void on_log_closed(const std::shared_ptr<log_files>& files);
+  /// Starts to empty and overwrite each file with a copy that is older than `age`. A quiet node
+  /// would otherwise keep the values of deleted records there until its restart.
+  void erase_copies_older_than(duration age);
 
  private:
   enum class phase : unsigned char { needs_replay, without_files, creating_files, appending };
@@ -75,6 +79,9 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
     redo_file file;
     std::map<std::string, log_with_redo> logs = {};  ///< By directory.
     bool awaits_checkpoint = false;
+    bool awaits_erasure = false;  ///< True if that checkpoint also overwrites the file.
+    /// When the first batch was appended whose bytes may still be in the file.
+    std::optional<time_point> used_since = {};
   };
 
   void run_batch(write_batch& batch);

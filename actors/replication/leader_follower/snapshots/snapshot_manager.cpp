@@ -142,6 +142,7 @@ void snapshot_manager::attach(caf::actor owner, replica_store& store, const repl
   phase_ = phase::idle;
   writer_.reset();
   reserved_space_.reset();
+  schedule_.begin(ports_.clock->wall_ms());
   schedule_retention_check();
 }
 
@@ -151,9 +152,25 @@ void snapshot_manager::schedule_retention_check() {
   const auto wait =
       std::clamp<duration>(limits_.retention.age / 8, retention_check_min, retention_check_max);
   ports_.clock->after(wait, owner_, owner_task([](snapshot_manager& self) {
-                        self.compact();
+                        self.check_retention();
                         self.schedule_retention_check();
                       }));
+}
+
+void snapshot_manager::check_retention() {
+  const auto bytes = stored() == nullptr ? data_bytes() : store_->sessions.saved_key_bytes();
+  const auto period = snapshot_schedule::period_of(limits_, bytes);
+  if (schedule_.has_period_ended(ports_.clock->wall_ms(), period, limits_.snapshot_phase)) {
+    store_->log->rotate(limits_.retention.age);
+    aged_index_ = store_->applied;
+  }
+  compact();
+  if (is_aged()) advance();
+}
+
+/// Returns true if the newest snapshot lacks an entry from a period that has ended.
+bool snapshot_manager::is_aged() const {
+  return aged_index_ > (newest() != nullptr ? newest()->id.index : log_index{});
 }
 
 std::string snapshot_manager::path_of(const log_files& files, const snapshot_info& info) {
@@ -233,7 +250,7 @@ bool snapshot_manager::is_due(bool has_turn) const {
   // Otherwise a snapshot needs new entries.
   if (store_->applied.is_none() || (last != nullptr && last->id.index >= store_->applied))
     return false;
-  if (would_free_space()) return true;
+  if (is_aged() || would_free_space()) return true;
 
   // Wait until the log has grown by as much as the snapshot will write. That bounds the write
   // amplification of a large state.

@@ -20,6 +20,7 @@
 /// All replicas apply the same entries, so their snapshots would be due together and slow down
 /// every majority. The leader therefore gives one replica at a time the turn. A replica waits for
 /// its turn only until its log has grown by another half, and not at all if its disk is tight.
+/// A snapshot is also due by age (snapshot_schedule.hpp).
 ///
 /// A role change abandons the snapshot in progress. After a disk error or a full disk, the manager
 /// logs the failure and retries later.
@@ -28,6 +29,7 @@
 
 #include "actors/replication/leader_follower/group.hpp"
 #include "actors/replication/replica/requests/idempotency_table.hpp"
+#include "actors/replication/replica/snapshots/snapshot_schedule.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/storage/log/log_files.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
@@ -101,6 +103,7 @@ class snapshot_manager {
   bool is_disk_tight() const;
   bool reserve_space(bool has_records);
   bool is_due(bool has_turn) const;
+  bool is_aged() const;
   bool would_free_space() const;
   bool is_requested() const;
   /// Returns true if `info` is a snapshot that duplicates the records of a disk-based storage
@@ -118,6 +121,7 @@ class snapshot_manager {
   void on_finalized();
   void abort(failure error);
   void schedule_retention_check();
+  void check_retention();
   void compact();
 
   understudy::ports ports_;
@@ -134,6 +138,9 @@ class snapshot_manager {
 
   phase phase_ = phase::idle;
   bool has_turn_ = false;
+  snapshot_schedule schedule_;
+  /// The entry that a snapshot must cover, because it is from a period that has ended.
+  log_index aged_index_;
   snapshot_info current_;                               ///< The snapshot in progress.
   std::optional<idempotency_table::cursor> next_keys_;  ///< Empty once all keys are written.
   std::uint32_t next_slot_ = 0;

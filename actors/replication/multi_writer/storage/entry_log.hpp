@@ -68,6 +68,8 @@ class entry_log {
             std::function<void(result<std::vector<log_entry>>)> callback);
   /// Deletes records before `needed`, except for the records that `retention` keeps.
   void compact_before(log_index needed, const log_retention& retention);
+  /// See change_log::rotate().
+  void rotate(duration age) { changes_->rotate(age); }
 
   bool is_initialized() const { return !changes_->vote().candidate.is_none(); }
   /// Returns true unless the mark "uninitialized" is durable. Peers forget the replica's earlier

@@ -37,7 +37,7 @@ bool log_compactor::would_free_space() const {
 
 bool log_compactor::is_due(bool has_turn) const {
   if (store_.log().is_full()) return false;  // See snapshot_if_fits().
-  if (store_.records().usage().new_origins >= new_origins_max) return true;
+  if (is_aged_ || store_.records().usage().new_origins >= new_origins_max) return true;
 
   // The log must grow by at least the size of the last snapshot, so that writing snapshots does not
   // take most of the disk's bandwidth.
@@ -80,6 +80,8 @@ std::size_t log_compactor::append_chunk() {
   if (starts) {
     snapshot_.first = log.next_index();
     appended_at_snapshot_ = log.appended_bytes();
+    is_aged_ = false;
+    installs_at_snapshot_ = log.install_count();
   }
   const auto bytes = chunk->size();
   snapshot_.bytes += bytes;
@@ -133,6 +135,20 @@ void log_compactor::compact() {
   if (!pinned_index_.is_none()) first_needed = std::min(first_needed, pinned_index_);
   log.compact_before(first_needed,
                      is_disk_tight() ? log_retention{.bytes = 0, .age = {}} : limits_.retention);
+}
+
+void log_compactor::check_retention() {
+  auto& log = store_.log();
+  const auto period = snapshot_schedule::period_of(limits_, store_.records().usage().bytes);
+  if (schedule_.has_period_ended(clock_->wall_ms(), period, limits_.snapshot_phase)) {
+    // After a restart, only a new snapshot tells compact() which part of the log is obsolete.
+    const bool has_unknown_log = synced_snapshot_.is_none() && !log.last_index().is_none();
+    const bool has_news =
+        log.appended_bytes() > appended_at_snapshot_ || log.install_count() > installs_at_snapshot_;
+    is_aged_ = has_unknown_log || has_news;
+    log.rotate(limits_.retention.age);
+  }
+  compact();
 }
 
 void log_compactor::pin(log_index first) {

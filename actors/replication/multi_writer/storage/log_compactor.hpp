@@ -5,6 +5,7 @@
 /// chunks.
 
 #include "actors/replication/multi_writer/storage/store.hpp"
+#include "actors/replication/replica/snapshots/snapshot_schedule.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 
 #include <memory>
@@ -31,6 +32,9 @@ class log_compactor {
   void snapshot_if_fits();
   /// Deletes the log before the newest synced snapshot. Call after each sync.
   void compact();
+  /// Makes a snapshot due by age (snapshot_schedule.hpp), and deletes the log that has outlived its
+  /// retention. Call periodically.
+  void check_retention();
   /// Keeps the log from `first` on for the next 10 s, unless the disk is nearly full. Replaces the
   /// previous pin. A peer that fetches a snapshot needs the entries that are written meanwhile.
   void pin(log_index first);
@@ -54,11 +58,14 @@ class log_compactor {
   std::shared_ptr<disk_limit> space_;
   std::shared_ptr<void> reserved_space_;  ///< Held until the last chunk is on the disk.
   snapshot_progress snapshot_;
+  snapshot_schedule schedule_;
+  bool is_aged_ = false;  ///< True from the end of a period until the next snapshot begins.
   std::uint64_t data_at_snapshot_ = 0;  ///< The size of the records when the newest snapshot ended.
   /// The value of entry_log::appended_bytes() when append_chunk() last started a snapshot.
   std::uint64_t appended_at_snapshot_ = 0;
-  log_index last_attempt_index_;  ///< The end of the log at the last snapshot_if_fits().
-  log_index synced_snapshot_;     ///< The first chunk of the newest synced snapshot.
+  std::uint64_t installs_at_snapshot_ = 0;  ///< Likewise for entry_log::install_count().
+  log_index last_attempt_index_;            ///< The end of the log at the last snapshot_if_fits().
+  log_index synced_snapshot_;               ///< The first chunk of the newest synced snapshot.
   log_index pinned_index_;
   time_point pinned_until_{};
 };

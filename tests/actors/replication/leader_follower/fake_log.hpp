@@ -40,6 +40,7 @@ class fake_log : public change_log {
     then();
   }
   void compact(log_index, const log_retention&) override {}
+  void rotate(duration) override {}
   void reset_after(log_index, understudy::epoch) override {}
   status replay(log_index, log_index, const std::function<void(const log_entry&)>&) const override {
     return done{};

@@ -202,8 +202,11 @@ class Scenario:
         self._replace_pod("orders-3", "kubectl -n shop delete pod/orders-3")
         self._replace_pod("orders-4", "kubectl -n shop delete pvc/data-orders-4 pod/orders-4")
         step("shrinking to three pods")
-        self._expect_error("helm rollback orders 1 -n shop", "nodes remove orders-3")
-        self._change("helm rollback orders -n shop\n" + guide("scale down"))
+        for _ in range(2):
+            self._expect_error("helm rollback orders 1 -n shop", "nodes remove orders-3")
+        history = json.loads(self.shell("helm history orders -n shop -o json"))
+        deployed = next(each["revision"] for each in history if each["status"] == "deployed")
+        self._change(f"helm rollback orders {deployed} -n shop\n" + guide("scale down"))
         expect([self._pod(f"orders-{i}") for i in range(3)] == founders, "the scaling has restarted a founder")
 
     def grow_volumes(self):

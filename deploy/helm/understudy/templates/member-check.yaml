@@ -3,7 +3,8 @@
 host={{ $name }}-admin.{{ .Release.Namespace }}.svc port={{ .Values.ports.admin }}
 fail() {
   echo "$1"
-  echo "if this was a rollback, Helm leaves it pending; end it with: helm rollback {{ .Release.Name }} -n {{ .Release.Namespace }}"
+  echo "if this was a rollback, Helm leaves it pending; end it with: helm rollback {{ .Release.Name }} REVISION -n {{ .Release.Namespace }}"
+  echo "take the revision that is listed as deployed by: helm history {{ .Release.Name }} -n {{ .Release.Namespace }}"
   exit 1
 }
 timeout 10 bash -c ": </dev/tcp/$host/$port" || { echo "no pod is ready, so there is nothing to check"; exit 0; }

@@ -65,7 +65,7 @@ help:
 	@echo "make install   install libraries, headers, schemas and lab into PREFIX=$(PREFIX); for production, add BUILD_TYPE=Release"
 	@echo "make package   build the Debian packages with -O2, into $(BUILD)/packages"
 	@echo "make check-deploy  check the packages on three virtual machines, the Dockerfile and the Helm chart (needs root)"
-	@echo "make check-upgrade  upgrade a cluster from the last frozen formats, or FROM=commit, under load and back"
+	@echo "make check-upgrade  upgrade a cluster from the newest tag, or FROM=commit, under load and back"
 	@echo "make sanitize  run sanitize-address (tests and fuzzers, with UBSan) and sanitize-thread (unit tests)"
 	@echo "make fuzz      run each fuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS) seconds under AddressSanitizer and UBSan"
 	@echo "make mutants   run mutation tests: enable one deliberate bug at a time and check that a test fails"
@@ -144,14 +144,17 @@ check-deploy: package
 	  qemu-system-x86 xfsprogs
 	@tests/system/deploy/check.py $(RELEASE_BUILD) $(BUILD)/packages $(OPTIONS)
 
-# Needs the history of the repository, which a shallow clone lacks.
-FROM = $(shell git log -1 --format=%H --diff-filter=A -- 'tests/data/formats/*/cluster.tar.xz')
+# Needs the history of the repository, which a shallow clone lacks. The base is the newest tag before this commit, so that a
+# release is not compared with itself.
+FROM = $(shell git describe --tags --abbrev=0 HEAD^ 2>/dev/null || cat tests/data/formats/BASE)
 check-upgrade: configured
 	@[ "$$(git rev-parse --is-shallow-repository)" = false ] || { echo "make check-upgrade needs a full git clone"; exit 1; }
 	@[ -e $(BUILD)-frozen ] || git clone -q --shared . $(BUILD)-frozen
 	@commit=$$(git rev-parse --verify '$(FROM)^{commit}') && git -C $(BUILD)-frozen checkout -q --detach $$commit
 	@$(MAKE) -s -C $(BUILD)-frozen configured BUILD=build BUILD_TYPE=Quick WERROR=OFF
 	@for each in $(OUT) $(BUILD)-frozen/build; do cmake --build $$each -j $(JOBS) --target archive || exit 1; done
+	@$(compile) --target wrong_clock
+	@tests/system/formats/golden_test.py $(BUILD)-frozen/build/tests/archive $(OUT)/tests/system/libwrong_clock.so --written-by $(OUT)/tests/archive
 	@tests/system/formats/upgrade_test.py $(BUILD)-frozen/build/tests/archive $(OUT)/tests/archive
 
 # Tests of real processes mostly wait, so ctest runs two more tests than there are cores. The timeouts only catch hangs.

@@ -2,6 +2,7 @@
 """Starts nodes on the data directories and on the backup that each release has left, and finishes their waiting work.
 
 Usage: golden_test.py ARCHIVE_PROGRAM CLOCK_LIBRARY
+       golden_test.py OLD_PROGRAM CLOCK_LIBRARY --written-by NEW_PROGRAM      tries a rollback instead
        golden_test.py ARCHIVE_PROGRAM --write FOLDER      adds the golden files that FOLDER lacks
 """
 
@@ -12,6 +13,7 @@ import pathlib
 import struct
 import sys
 import tarfile
+import tempfile
 import time
 
 sys.dont_write_bytecode = True
@@ -222,6 +224,11 @@ if sys.argv[2] == "--write":
     for each in (pathlib.Path(sys.argv[3], name) for name in CONTENTS):
         if not each.exists():
             write(sys.argv[1], each)
+elif sys.argv[3:4] == ["--written-by"]:
+    with tempfile.TemporaryDirectory() as folder:
+        for each in (pathlib.Path(folder, name) for name in CONTENTS):
+            write(sys.argv[4], each)
+            test(*sys.argv[1:3], each)
 else:
     archives = sorted(GOLDEN.glob("*/*.tar.xz"))
     assert archives, f"{GOLDEN} has no golden files"

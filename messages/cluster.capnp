@@ -48,6 +48,12 @@ struct ClusterView {
   revokedNames @12 :List(RevokedName);
   schemas @13 :Data;
   fileHash @14 :UInt64;
+  deletedServices @15 :List(DeletedService);
+
+  struct DeletedService {
+    name @0 :Text;
+    version @1 :UInt64;
+  }
 
   struct RevokedName {
     name @0 :Text;
@@ -159,6 +165,13 @@ struct NodeRoom {
   diskLogReserve @3 :UInt64;
   replicas @4 :List(Replica);
   mayHaveClients @5 :Bool;
+  unusedServices @6 :List(UnusedService);  # Null if the node is too old to delete a service.
+
+  struct UnusedService {
+    name @0 :Text;
+    bytes @1 :UInt64;
+    isAwaited @2 :Bool;
+  }
 
   struct Replica {
     key @0 :UInt64;
@@ -189,6 +202,7 @@ struct ClusterCommand {
     recover @15 :Recovery;
     addSchemas @16 :AddSchemas;
     nameDirectory @17 :UInt64;  # The id of the sender's data directory.
+    deleteService @18 :Text;  # The name of a service that no node runs.
   }
 
   struct AddSchemas {

@@ -2,6 +2,7 @@
 #include "actors/node/program.hpp"
 #include "actors/replication/replica/partition_files.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/service_files.hpp"
 #include "runtime/storage/manifest.hpp"
 
 namespace understudy {
@@ -57,6 +58,8 @@ status validate_service_data(const service_config& service, disk& data) {
 
 status validate_data_directory(const cluster_config& config, disk& data) {
   if (auto usable = check_membership(data); !usable) return usable;
+  // A service that has been deleted and added again must not find its former files.
+  if (auto removed = remove_marked_services(data); !removed) return removed;
   for (const auto& service : config.services) {
     const auto valid = validate_service_data(service, data);
     // A damaged file is a fault of the directory. Any other error is one of the configuration.

@@ -262,6 +262,14 @@ std::string with_removed_services(const std::string& next, const std::string& pr
                              key_names_of(parse_or_empty(previous)["service"].as_table()));
 }
 
+std::string without_service(const std::string& text, const std::string& name) {
+  auto table = parse_or_empty(text);
+  auto* services = table["service"].as_table();
+  if (services == nullptr || services->erase(name) == 0) return text;
+  if (services->empty()) table.erase("service");
+  return settings_text_of(table);
+}
+
 bool has_same_layout(const service_config& x, const service_config& y) {
   return x.replication == y.replication && x.partitions == y.partitions;
 }
@@ -290,7 +298,8 @@ result<cluster_config> check_settings_change(const std::string& previous, const 
                        "\" and partitions = " + std::to_string(each.partitions) +
                        ", which cannot change in this cluster; keep both, or move the data with "
                        "`backup --freeze` and `restore` into a new cluster, with any replication "
-                       "and the same partitions or a multiple"};
+                       "and the same partitions or a multiple; if you do not need the records, go "
+                       "back to a version without the service, and run `services delete`"};
   }
   return after;
 }

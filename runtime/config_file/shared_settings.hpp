@@ -61,6 +61,9 @@ std::string with_missing_tables(const std::string& text, const std::string& sour
 /// version of the program from before or after the removal of a service.
 std::string with_removed_services(const std::string& next, const std::string& previous);
 
+/// Returns `text` without the table of the service `name`, or unchanged if it has no such table.
+std::string without_service(const std::string& text, const std::string& name);
+
 /// Returns true if the replicas of one service can use the same files under both settings.
 bool has_same_layout(const service_config& x, const service_config& y);
 

@@ -115,7 +115,8 @@ const std::map<std::string, void (cluster_operator::*)()>& cluster_operator::tab
       {"recover", &self::recover},
       {"change_file", &self::change_file},
       {"grow_file", &self::grow_file},
-      {"upgrade", &self::upgrade}};
+      {"upgrade", &self::upgrade},
+      {"delete_service", &self::delete_service}};
   return rows;
 }
 
@@ -459,6 +460,11 @@ std::string cluster_operator::find_outdated_node() {
         file.is_applied &&
         cluster_.view()->find(node->id)->file_hash != hash_settings(file.settings))
       return name + " has not applied its file";
+    const bool is_deleted = cluster_.view()->deleted_services.contains("counter") &&
+                            !cluster_.view()->placements.contains("counter");
+    const auto files = node->ports.disk->list("counter");
+    if (is_deleted && !cluster_.damage.has_lost_commits && files && !(*files).empty())
+      return name + " keeps files of the deleted service";
     const auto own = *cluster_.machines.at(name).file.parse()->find_node(name);
     if (cluster_.view()->find(node->id)->weight != own.weight)
       return name + " has not announced its weight";
@@ -505,13 +511,35 @@ void cluster_operator::upgrade() {
   const bool is_second =
       !cluster_.machines.at(any_member()).file.shared.contains("service.counter");
   for (const auto& name : cluster_.members()) {
-    set_version(cluster_.machines.at(name).file, is_second);
-    has_upgraded_before_init_ |= cluster_.view()->is_provisional;
-    cluster_.note(fmt::format("operator: {} gets version {}", name, is_second ? 2 : 1));
-    restart(name);
-    await_readiness(name);
+    switch_version(name, is_second);
     if (random_.bernoulli(0.1)) return;
   }
+}
+
+void cluster_operator::switch_version(const std::string& name, bool is_second) {
+  set_version(cluster_.machines.at(name).file, is_second);
+  has_upgraded_before_init_ |= cluster_.view()->is_provisional;
+  cluster_.note(fmt::format("operator: {} gets version {}", name, is_second ? 2 : 1));
+  restart(name);
+  await_readiness(name);
+}
+
+/// Adds the service of the second version, rolls back, and deletes it. A node may die at that
+/// moment, and return only once the service has been added again.
+void cluster_operator::delete_service() {
+  auto& world = cluster_.world();
+  if (!cluster_.view()->placements.contains("counter"))
+    for (const auto& name : cluster_.members()) switch_version(name, true);
+  for (const auto& name : cluster_.members()) switch_version(name, false);
+  world.run_for(random_.between(0s, 3s));
+
+  const auto victim = random_.bernoulli(0.5) ? any_member() : "";
+  if (!victim.empty()) world.node(victim).kill();
+  send("services delete", [](auto command) { command.setDeleteService("counter"); });
+  if (random_.bernoulli(0.6))
+    for (const auto& name : cluster_.members())
+      if (name != victim) switch_version(name, true);
+  if (!victim.empty()) switch_version(victim, random_.bernoulli(0.5));
 }
 
 // -- Backups

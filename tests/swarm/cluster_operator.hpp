@@ -65,9 +65,11 @@ class cluster_operator {
   void change_file();
   void grow_file();
   void upgrade();
+  void delete_service();
 
   /// With `is_random`, the node may be a witness, or have any priority, weight, zone and host.
   void add_node(bool is_random);
+  void switch_version(const std::string& name, bool is_second);
   void start_init(const std::string& name);
   void return_volume(const std::string& name, const sim::disk_backup& volume, duration left_at);
   std::string any_member();

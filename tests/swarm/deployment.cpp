@@ -67,6 +67,17 @@ void apply_config(node_context& node, const cluster_config& config) {
   if (node.view()->generation() > 0) node.access.settings->follow(*node.view());
 }
 
+cluster_invariants make_invariants(const cluster_config& config) {
+  // `settings apply` may raise the election timeout from half the profile's to twice that.
+  return cluster_invariants{4 * 2 * timing::profile(config.profile)->election_timeout_min};
+}
+
+/// Returns the version of the view that has last deleted the service of `group`, or 0.
+std::uint64_t deletion_of(const cluster_view& view, std::string_view group) {
+  const auto found = view.deleted_services.find(std::string{group.substr(0, group.find('/'))});
+  return found == view.deleted_services.end() ? 0 : found->second;
+}
+
 duration watch_period_of(const cluster_config& config) {
   return config.timing.election_timeout_min / 4;
 }
@@ -98,8 +109,7 @@ deployment::deployment(const scenario& plan)
     : has_tight_limits_(plan.has_tight_limits),
       has_restless_clocks_(plan.has_restless_clocks),
       versions_{*plan.file.parse()},
-      // `settings apply` may raise the election timeout from half the profile's to twice that.
-      invariants_(4 * 2 * timing::profile(config().profile)->election_timeout_min),
+      invariants_(make_invariants(config())),
       world_({.nodes = {},
               .seed = plan.seed,
               .timing = config().timing,
@@ -158,11 +168,18 @@ std::optional<std::string> deployment::check_replica(sim::node& host, const insp
   const auto suffix = [&] { return " (" + std::string{state.service} + ")"; };
   if (state.role == "candidate" && state.service != metadata_group_name && state.witness)
     return "a witness campaigns" + suffix();
+  // A service that is added again begins a new history.
+  const auto deletion = deletion_of(*host.context()->view(), state.service);
+  auto& invariants =
+      deletion == 0
+          ? invariants_
+          : later_invariants_.try_emplace(deletion, make_invariants(config())).first->second;
   // A rollback can also let the same node win an epoch twice.
   if (state.role == "leader" && state.entries_digest == 0) {
     const auto first =
         leader_starts_
-            .try_emplace({std::string{state.service}, state.epoch, host.name()}, host.start_count())
+            .try_emplace({std::string{state.service}, deletion, state.epoch, host.name()},
+                         host.start_count())
             .first;
     damage.has_repeated_vote |= damage.may_have_forked() && first->second != host.start_count();
   }
@@ -176,10 +193,10 @@ std::optional<std::string> deployment::check_replica(sim::node& host, const insp
          return each.running() && each.current_incarnation()->busy_heartbeats_until > lately &&
                 std::ranges::count(state.members.first(state.voters), node_id_of(name)) > 0;
        }));
-  auto violation = invariants_.check_replica(host.name(), host.start_count(), replica, world_.now(),
-                                             host.paused() || is_busy);
+  auto violation = invariants.check_replica(host.name(), host.start_count(), replica, world_.now(),
+                                            host.paused() || is_busy);
   if (!violation) return std::nullopt;
-  const auto first_leader = invariants_.leader_in(state.service, state.epoch);
+  const auto first_leader = invariants.leader_in(state.service, state.epoch);
   damage.has_repeated_vote |= damage.may_have_forked() && state.role == "leader" &&
                               !first_leader.empty() && first_leader != host.name();
   if (damage.has_lost_commits) excuses_.observe(*view());
@@ -331,7 +348,8 @@ void deployment::check_cluster_ids() {
 
 void deployment::supervise() {
   check_cluster_ids();
-  for (const auto& name : members()) {
+  // Before the cluster exists, a provisional view need not list the machines that files have added.
+  for (const auto& name : view()->is_provisional ? world_.nodes() : members()) {
     auto& node = world_.node(name);
     if (!node.running() && !node.stopping() && !node.exit_message().empty() &&
         !machines.at(name).is_lost)

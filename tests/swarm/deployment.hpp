@@ -192,8 +192,12 @@ class deployment {
   duration wakes_at_{};
   duration gaps_read_until_{};
   cluster_invariants invariants_;
-  /// By group, epoch and Raft leader: the start count of the process that has won the epoch.
-  std::map<std::tuple<std::string, epoch, std::string>, std::uint64_t> leader_starts_;
+  /// For a service that was added again, by the version of the view that has deleted it.
+  std::map<std::uint64_t, cluster_invariants> later_invariants_;
+  /// By group, its deletion, epoch and Raft leader: the start count of the process that has won the
+  /// epoch.
+  std::map<std::tuple<std::string, std::uint64_t, epoch, std::string>, std::uint64_t>
+      leader_starts_;
   message_checker messages_;
   simulation world_;
   swarm::excuses excuses_;

@@ -39,6 +39,41 @@ TEST(Findings, ASlowLeaderGivesWay) {
   }
 }
 
+TEST(Findings, ShortPausesDoNotHideTheSlowLinksOfALeader) {
+  auto plan = plan_for("abc", {{"cluster", {{"profile", "'lan'"}}}, {"service.kv", {}}});
+  plan.seed = 1;
+  deployment cluster{plan};
+  cluster.world().run_for(20s);
+  const auto health = cluster.console().health();
+  const auto leader = health.nodes.at(*health.services.at(0).partitions.at(0).leader).name;
+
+  // A round trip of about 200 ms.
+  cluster.world().play({{fault{{}, lasting, fault_kind::slow_links, {leader}, 100}}});
+  for (int pauses = 0; pauses < 15; ++pauses) {
+    cluster.world().node(leader).pause();
+    cluster.world().run_for(150ms);
+    cluster.world().node(leader).resume();
+    cluster.world().run_for(1850ms);
+  }
+  EXPECT_TRUE(cluster.console().finds(finding_code::links_slow));
+}
+
+TEST(Findings, RecoverIsRefusedWhileASurvivorHasAFullDisk) {
+  auto plan = plan_for("abc", {{"service.kv", {}}});
+  plan.seed = 1;
+  deployment cluster{plan};
+  cluster.world().run_for(5s);
+  for (const auto* lost : {"b", "c"}) cluster.world().node(lost).kill();
+  auto& disk = cluster.world().node("a").disk();
+  disk.capacity(1);
+  cluster.world().run_for(5s);
+  EXPECT_THAT(cluster.console().start_recovery({"b", "c"}),
+              testing::HasSubstr("the disk of a is full"));
+
+  disk.heal();
+  EXPECT_THAT(cluster.console().recover({"b", "c"}), testing::HasSubstr("continues with the log"));
+}
+
 TEST(Findings, TheGoodFileUndoesABadOne) {
   auto plan = plan_for("abc", {{"service.kv", {}}});
   plan.requests = 0;
@@ -54,6 +89,32 @@ TEST(Findings, ALeaderlessServiceLosesNoWriteWhenItsReplicasChange) {
   plan.commands = {{0s, "settings", 0}, {500ms, "settings", 10}, {1s, "settings", 20}};
   plan.faults = {{1200ms, 400ms, fault_kind::crash, {"b"}}};
   expect_no_finding(plan, 4);
+}
+
+TEST(Findings, ANodeStopsAlthoughARecoveryHasLeftFewerNodesThanReplicas) {
+  auto plan = plan_for("abc", {{"service.kv", {{"replicas", "3"}}}});
+  plan.requests = 0;
+  plan.starts_early = true;
+  plan.commands = {{1s, "recover", 0}};
+  plan.waits_to_stop = true;
+  expect_no_finding(plan, 8);
+}
+
+TEST(Findings, NodesThatAreUpgradedBeforeTheClusterExistsCreateIt) {
+  auto plan = plan_for("abc", {{"service.shop", {}}});
+  plan.file.shared["cluster"]["profile"] = "'lan'";
+  plan.requests = 0;
+  plan.length = 28s;
+  plan.starts_early = true;
+  plan.commands = {
+      {19ms, "grow_file", 0}, {34ms, "upgrade", 10}, {4s, "grow_file", 20}, {21s, "upgrade", 30}};
+  expect_no_finding(plan, 6);
+}
+
+TEST(Findings, ADeletedServiceCanBeAddedAgain) {
+  auto plan = plan_for("abc", {{"service.kv", {}}});
+  plan.commands = {{0s, "delete_service", 0}};
+  expect_no_finding(plan, 6);
 }
 
 TEST(Findings, ANewSingletonStartsAfterARestartOfAllNodes) {

@@ -336,6 +336,7 @@ std::vector<route> admin_api::cluster_routes() const {
       {"GET", "/api/v1/settings", user_role::read, send_shared_text},
       {"POST", "/api/v1/settings", operate, apply, {upgrade}, text, changes_access},
       {"POST", "/api/v1/settings/check", operate, dry_run, {upgrade}, text, route::own_audit},
+      {"POST", "/api/v1/settings/services/{service}/delete", operate, delete_service},
       {"GET", "/api/v1/users", operate, send_shared_text},
       {"POST", "/api/v1/users", operate, replace_users,
        {boolean_parameter("force")}, text, changes_access},

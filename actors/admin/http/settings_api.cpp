@@ -115,4 +115,9 @@ void replace_settings(const routed_request& call, bool only_checks) {
   respond_with_command(call, fill, /*awaits_nodes=*/true);
 }
 
+void delete_service(const routed_request& call) {
+  const auto fill = [&](auto command) { command.setDeleteService(call.names[0]); };
+  respond_with_command(call, fill, /*awaits_nodes=*/true);
+}
+
 }  // namespace understudy

@@ -24,4 +24,7 @@ void replace_users(const routed_request& call);
 /// with the same rejection or with status 200, but changes nothing.
 void replace_settings(const routed_request& call, bool only_checks);
 
+/// Deletes the service that the path names, and responds like respond_with_command().
+void delete_service(const routed_request& call);
+
 }  // namespace understudy

@@ -77,29 +77,16 @@ std::string uneven_zones_note(const cluster_view& view) {
   return {};
 }
 
-/// Returns the note about the group `name` if some nodes do not run the group, or an empty string.
+/// Returns the note about the group `name` if an upgrade that adds or removes it is under way, or
+/// an empty string.
 std::string missing_group_note(const cluster_view& view, const std::string& name) {
-  const auto& group = view.placements.at(name);
   std::vector<std::string> lacking;
-  std::vector<std::string> storing;
-  for (const auto& node : view.nodes) {
+  for (const auto& node : view.nodes)
     if (std::ranges::count(node.missing_groups, name) > 0) lacking.push_back(node.name);
-    const auto involves_node = [&node](const assignment& row) { return row.involves(node.id); };
-    if (std::ranges::any_of(group.partitions, involves_node)) storing.push_back(node.name);
-  }
-  if (lacking.empty()) return {};
-
-  // Some active node still runs the group, so an upgrade is under way.
-  if (!view.is_dropped(name))
-    return fmt::format(
-        "\"{}\" does not run on {}, so its moves may wait; finish the upgrade or roll it back",
-        name, join_names(lacking));
-
-  // The group is dropped, which matters only if its records remain somewhere.
-  if (group.is_lease() || storing.empty()) return {};
+  if (lacking.empty() || view.is_dropped(name)) return {};
   return fmt::format(
-      "no active node runs \"{}\" any more; its records stay on {}, and a drain does not move them",
-      name, join_names(storing));
+      "\"{}\" does not run on {}, so its moves may wait; finish the upgrade or roll it back", name,
+      join_names(lacking));
 }
 
 std::vector<std::string> notes_about(const cluster_view& view) {

@@ -21,6 +21,7 @@
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "actors/cluster/metadata/placement/move_watchdog.hpp"
 #include "actors/cluster/metadata/placement/room_rules.hpp"
+#include "actors/cluster/metadata/service_rules.hpp"
 #include "runtime/config_file/failure_domains.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
@@ -397,6 +398,7 @@ class controller final : public node_actor {
     add_missing_replicas(state_->view, notices);
     add_blocked_departure(state_->view, notices);
     add_zone_with_majority(state_->view, notices);
+    for (auto& each : find_unused_services(state_->view, room_)) notices.push_back(std::move(each));
     if (state_->view.are_moves_paused) notices.push_back(findings::moves_paused());
     // An actual shortage is reported above, and makes the warning of a future one redundant.
     if (!loss_warning_.empty() && planned.shortage.empty())

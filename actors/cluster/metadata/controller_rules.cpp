@@ -12,6 +12,7 @@
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "actors/cluster/metadata/placement/move_steps.hpp"
 #include "actors/cluster/metadata/recovery_rules.hpp"
+#include "actors/cluster/metadata/service_rules.hpp"
 #include "actors/cluster/metadata/settings_rules.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
@@ -137,6 +138,8 @@ result<command_reply> apply_command(cluster_metadata& state,
     case kind::NAME_DIRECTORY:
       return reply_to(name_directory(state.view, context.sender, command.getNameDirectory()));
     case kind::ADD_SCHEMAS: return reply_to(store_schemas(state.view, command.getAddSchemas()));
+    case kind::DELETE_SERVICE:
+      return reply_to(delete_service(state.view, command.getDeleteService(), context));
     case kind::DRAIN:
       return reply_to(change_membership(command.getDrain(), node_membership::draining));
     case kind::UNDRAIN:

@@ -4,9 +4,8 @@
 /// The actor compares the node with the view after each change and once per second, and sends the
 /// controller one of these commands at a time:
 /// - `updateNode`, if the node's addresses, zone, host, weight, priority or key differ.
-/// - `updateShared`, if the node has an offline repair (runtime/node/settings/repair.hpp), or is
-/// the
-///   first to run a service or singleton.
+/// - `updateShared`, if the node has an offline repair (runtime/node/settings/repair.hpp), or
+///   is the first to run a service or singleton.
 /// - `renewCertificate`, if the cluster has issued the node's certificate. The node asks after its
 ///   start, when the authority or the settings change, and after a third of the lifetime.
 ///

@@ -28,6 +28,7 @@
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/node_discovered.hpp"
+#include "runtime/node/cluster/service_files.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/notices.hpp"
@@ -120,6 +121,7 @@ class view_agent final : public node_actor {
 
   void tick() {
     announce_missing_groups();
+    measure_unused_services();
     announce_schemas();
     set_memory_aside(node());
 
@@ -144,7 +146,7 @@ class view_agent final : public node_actor {
 
   /// Tells the controller how much memory and disk space this node has left for replicas.
   void report_room(const understudy::sender& to) {
-    auto room = measure_room(node());
+    auto room = measure_room(node(), unused_services_);
     room.may_have_clients = now() < has_clients_until_;
     (void)send_frame<message::NodeRoom>(to.reply_address(), {},
                                         [&](auto out) { write_room(room, out); });
@@ -239,11 +241,19 @@ class view_agent final : public node_actor {
     if (stored) {
       // Some settings take effect only at a start, which then reads the stored view.
       const auto& settings = node().access.settings;
-      if (settings && settings->current()->needs_new_start && settings->start_again) {
+      const auto deleted = services_deleted_since(*node().view(), view);
+      // The node may have started with a service just when that was deleted. Its replicas use the
+      // files, which the next start removes.
+      const bool runs_deleted_service = std::ranges::any_of(
+          deleted, [this](const auto& name) { return cluster_->find_service(name) != nullptr; });
+      if (settings && settings->start_again &&
+          (settings->current()->needs_new_start || runs_deleted_service)) {
         settings->start_again();
         return;
       }
       if (!accept_schemas(view)) return;
+      if (!runs_deleted_service)
+        for (const auto& name : deleted) remove_files_of(name);
 
       // The view is durable, so the replicas may act on it.
       change_view(node(), view);
@@ -352,6 +362,41 @@ class view_agent final : public node_actor {
                     static_cast<unsigned>(missing.size())));
     announcement_ = command;
     submit(command);
+  }
+
+  // -- Services that the node does not run
+
+  /// Measures each such service once, because its files do not change while this process runs.
+  void measure_unused_services() {
+    const auto view = node().view();
+    std::erase_if(unused_services_,
+                  [&](const auto& each) { return !view->placements.contains(each.first); });
+    if (view->is_provisional || is_measuring_) return;
+    for (const auto& name : missing_groups_of(*view, *cluster_)) {
+      if (view->placements.at(name).is_lease() || unused_services_.contains(name)) continue;
+      is_measuring_ = true;
+      run_on_lane(
+          lane::bulk,
+          [disk = node().ports.disk, name] { return measure_service_files(*disk, name); },
+          [this, name](std::uint64_t bytes) {
+            is_measuring_ = false;
+            unused_services_[name] = bytes;
+          });
+      return;
+    }
+  }
+
+  void remove_files_of(const std::string& service) {
+    run_on_lane(
+        lane::bulk,
+        [disk = node().ports.disk, service] { return remove_service_files(*disk, service); },
+        [this, service](const status& removed) {
+          const auto subject = "the files of the deleted service " + service;
+          const auto text =
+              removed ? " has removed " + subject
+                      : " removes " + subject + " only at its next start: " + removed.error().text;
+          node().ports.log->write(severity::event, node().name + text);
+        });
   }
 
   // -- Schemas
@@ -541,6 +586,8 @@ class view_agent final : public node_actor {
   view_ptr next_to_store_;  ///< The newest view that has arrived while `is_storing_` was set.
   std::vector<move_report> reports_;             ///< The reports that are not sent yet.
   std::weak_ptr<pending_command> announcement_;  ///< Expires when the command has ended.
+  unused_service_sizes unused_services_;
+  bool is_measuring_ = false;
   caf::actor controller_;  ///< Null unless this node leads the metadata group.
   understudy::epoch controller_epoch_;
 };

@@ -34,6 +34,11 @@ bool predates_directory(const node_context& node, const std::string& name) {
          std::ranges::count(node.identity->origin().found_groups, name) > 0;
 }
 
+std::uint64_t snapshot_phase_of(const node_context& node, const service& definition,
+                                const partition_id& partition) {
+  return actor_key_of(node.name + "/" + group_name(definition.name(), partition)).value;
+}
+
 /// Makes each merge function of `definition` run under a name of its own, with the record's key and
 /// the caller of the current work. A read throws parked_error while the function is parked.
 crdt::merge_wrapper name_merges(const node_context& node, const service& definition) {
@@ -79,6 +84,7 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
   if (environment.adjust_limits && definition.name() != metadata_group_name)
     environment.adjust_limits(made.limits);
   made.limits.log.redo = environment.redo;
+  made.limits.snapshot_phase = snapshot_phase_of(node, definition, partition);
   return made;
 }
 
@@ -200,6 +206,7 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
     // Some limits depend on the running node, as in make_raft_group().
     if (node->access.settings) made.limits.snapshot_rate = node->access.settings->snapshot_rate();
     made.limits.log.redo = environment.redo;
+    made.limits.snapshot_phase = snapshot_phase_of(*node, definition, partition);
     made.limits.pending_request_bytes =
         node->memory->buffer_bytes(made.limits.pending_request_bytes);
     made.limits.request_bytes = request_bytes_max(*node, made.limits.frame_bytes);

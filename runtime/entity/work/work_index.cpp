@@ -94,6 +94,17 @@ void update_tally(work_tally& tally, const hidden_key& key, std::optional<std::s
     tally.erase(part, key.name);
 }
 
+void update_aside_sender(partition_work& work, std::string_view name,
+                         std::optional<std::string_view> value) {
+  for (auto& [service, names] : work.aside_by_sender)
+    if (const auto found = names.find(name); found != names.end()) names.erase(found);
+  if (!value) return;
+  const stored_message held{*value};
+  const auto sender = held->getSender().getService();
+  if (held->getWantsAnswer() && sender != held->getReceiver().getService())
+    work.aside_by_sender[sender].emplace(name);
+}
+
 }  // namespace
 
 // -- The schedule of timers, procedures and expiries
@@ -306,6 +317,7 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
     case section::aside:
       update_tally(work.tally, key, value);
       update_tally(work.aside, key, value);
+      update_aside_sender(work, key.name, value);
       return false;
     case section::summary: update_flow(work, key.name, value); return false;
     case section::park: work.park_rules = value.value_or(""); return value.has_value();
@@ -456,6 +468,21 @@ outbox_status work_index::status(std::optional<std::uint32_t> partition) const {
     total.is_rebuilding |= work.scan_cursor.has_value();
   }
   return total;
+}
+
+bool work_index::may_await(const std::string& service) const {
+  // The names of channels and of effects begin with the receiver's service.
+  const auto has_destination = [prefix = service + '/'](const auto& queues) {
+    const auto found = queues.lower_bound(prefix);
+    return found != queues.end() && found->first.starts_with(prefix);
+  };
+  const std::lock_guard lock{mutex_};
+  return std::ranges::any_of(partitions_, [&](const partition_work& work) {
+    const auto held = work.aside_by_sender.find(service);
+    const bool owes_answer = held != work.aside_by_sender.end() && !held->second.empty();
+    return work.scan_cursor || owes_answer || has_destination(work.channels) ||
+           has_destination(work.effects);
+  });
 }
 
 void work_index::set_blocked(std::string reason) {

@@ -102,6 +102,8 @@ struct partition_work {
   std::set<std::string, std::less<>> dead_letters = {};
   work_tally tally = {};
   work_tally aside = {};  ///< The messages that are set aside, which `tally` counts too.
+  /// By the sender's service: the names of those of them that want an answer in another service.
+  std::map<std::string, std::set<std::string, std::less<>>, std::less<>> aside_by_sender = {};
   flow_tally flows = {};
   /// The entity types that the records have and the program lacks, each with a bounded sample of
   /// its keys' hashes. A type is forgotten when all entities of its sample are erased.
@@ -191,6 +193,9 @@ class work_index {
   std::uint64_t aside_bytes(std::uint32_t partition) const;
   /// Returns the totals of all partitions, or only of `partition`.
   outbox_status status(std::optional<std::uint32_t> partition = {}) const;
+  /// Returns true if a message or an effect waits for `service`, or must send an answer to it. Also
+  /// returns true while the index is incomplete.
+  bool may_await(const std::string& service) const;
   /// Sets outbox_status::blocked.
   void set_blocked(std::string reason);
 

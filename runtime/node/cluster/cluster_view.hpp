@@ -235,6 +235,8 @@ struct cluster_view {
   shared_bytes schemas = {};
   /// The newest of the nodes' `file_hash`, or 0. The command `settings apply` does not change it.
   std::uint64_t file_hash = 0;
+  /// By name: the version of the view that has last deleted the service (service_files.hpp).
+  std::map<std::string, std::uint64_t> deleted_services = {};
 
   /// Returns the node with the id `node`, or null if the view has no such node.
   const peer* find(node_id node) const;

@@ -16,6 +16,15 @@ void write_room(const node_room& room, message::NodeRoom::Builder to) {
     entry.setMemory(static_cast<std::uint64_t>(size.memory));
     entry.setDisk(static_cast<std::uint64_t>(size.disk));
   }
+
+  if (!room.unused_services) return;
+  auto unused = to.initUnusedServices(static_cast<unsigned>(room.unused_services->size()));
+  for (unsigned i = 0; const auto& [name, service] : *room.unused_services) {
+    auto entry = unused[i++];
+    entry.setName(name);
+    entry.setBytes(service.bytes);
+    entry.setIsAwaited(service.is_awaited);
+  }
 }
 
 node_room read_room(message::NodeRoom::Reader from) {
@@ -37,6 +46,11 @@ node_room read_room(message::NodeRoom::Reader from) {
                                       size_of(each.getDisk())};
     room.disk.largest_replica = std::max(room.disk.largest_replica, size_of(each.getData()));
   }
+
+  if (from.hasUnusedServices()) room.unused_services.emplace();
+  for (const auto each : from.getUnusedServices())
+    (*room.unused_services)[each.getName()] = {static_cast<std::uint64_t>(size_of(each.getBytes())),
+                                               each.getIsAwaited()};
   return room;
 }
 

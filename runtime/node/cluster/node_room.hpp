@@ -8,6 +8,8 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
+#include <string>
 
 #include "messages/cluster.capnp.h"
 
@@ -46,11 +48,20 @@ struct disk_usage {
   }
 };
 
+/// A service that the view places, and that the node's program does not run.
+struct unused_service {
+  std::uint64_t bytes = 0;  ///< The size of its files on the node.
+  /// True if work in the node's replicas waits for the service, or if the node cannot tell yet.
+  bool is_awaited = false;
+};
+
 struct node_room {
   std::int64_t memory = unlimited_room;  ///< See rules::memory_room().
   disk_usage disk = {};
   replica_sizes replicas = {};
   bool may_have_clients = false;  ///< True delays the node's removal; see node_departure.
+  /// By name. nullopt if the node is too old to delete a service.
+  std::optional<std::map<std::string, unused_service>> unused_services = {};
 };
 
 void write_room(const node_room& room, message::NodeRoom::Builder to);

@@ -5,6 +5,7 @@
 
 #include "runtime/node/cluster/view_codec.hpp"
 
+#include "runtime/node/cluster/service_files.hpp"
 #include "runtime/ports/whole_file.hpp"
 
 #include <capnp/message.h>
@@ -104,6 +105,8 @@ cluster_view read_view(message::ClusterView::Reader from) {
                     .file_hash = from.getFileHash()};
   for (const auto each : from.getRevokedNames())
     view.revoked_names[each.getName()] = each.getUntilMillis();
+  for (const auto each : from.getDeletedServices())
+    view.deleted_services[each.getName()] = each.getVersion();
 
   // The message has the priorities in its nodes. The view keeps those that differ from the default.
   KJ_REQUIRE(from.getNodes().size() <= cluster_nodes_max, "too many nodes");
@@ -268,6 +271,12 @@ std::string encode_view(const cluster_view& view) {
   to.setAreMovesPaused(view.are_moves_paused);
   to.setSchemas(view_data(view.schemas.get()));
   to.setFileHash(view.file_hash);
+  auto deleted = to.initDeletedServices(list_size(view.deleted_services));
+  for (unsigned position = 0; const auto& [name, version] : view.deleted_services) {
+    auto entry = deleted[position++];
+    entry.setName(name);
+    entry.setVersion(version);
+  }
 
   // A view has many small numbers and empty fields, which packing removes.
   kj::VectorOutputStream out;
@@ -289,6 +298,15 @@ result<cluster_view> decode_view(std::string_view bytes) {
 }
 
 status store_view(disk& storage, const cluster_view& view, const std::string& file) {
+  // Only the view that is about to be replaced can tell which deletions are new to this disk.
+  if (file == view_file && !view.deleted_services.empty()) {
+    const auto previous = load_view(storage);
+    if (!previous && previous.error().code == errc::io_failed) return previous.error();
+    if (previous)
+      if (auto marked = mark_for_removal(storage, services_deleted_since(*previous, view)); !marked)
+        return marked;
+  }
+
   const auto bytes = encode_view(view);
   const auto stored = replace_file(storage, file, view_checksum(bytes) + bytes);
   if (!stored || file != view_file) return stored;

@@ -106,6 +106,7 @@ constexpr finding_kind finding_table[] = {
     {finding_code::timing_differs, "timing_differs", healthy},
     {finding_code::file_differs, "file_differs", healthy},
     {finding_code::state_differs, "state_differs", healthy},
+    {finding_code::service_unused, "service_unused", healthy},
     {finding_code::hook_missing, "hook_missing", healthy},
     {finding_code::hook_failed_before, "hook_failed_before", healthy},
     {finding_code::address_unfit, "address_unfit", healthy},

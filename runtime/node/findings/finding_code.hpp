@@ -97,6 +97,7 @@ enum class finding_code : unsigned char {
   timing_differs,
   file_differs,
   state_differs,
+  service_unused,
   hook_missing,
   hook_failed_before,
   address_unfit,

@@ -137,6 +137,8 @@ std::optional<finding> rebuild_finding(finding_code code, const std::vector<std:
     case finding_code::start_failed: return findings::start_failed(nodes, value.text(0));
     case finding_code::file_differs: return findings::file_differs(nodes, value.text(0));
     case finding_code::state_differs: return findings::state_differs(nodes, value.text(0));
+    case finding_code::service_unused:
+      return findings::service_unused(value.text(0), value.number<std::uint64_t>(1));
     case finding_code::services_not_added:
       return findings::services_not_added(nodes, value.text(1), value.text(0), value.text(2));
     case finding_code::no_room: return findings::no_room(value.text(0), value.text(1));

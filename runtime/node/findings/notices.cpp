@@ -149,6 +149,14 @@ finding state_differs(const node_names& nodes, const std::string& service) {
   return {finding_code::state_differs, nodes, reason, next_step, {service}};
 }
 
+finding service_unused(const std::string& service, std::uint64_t bytes) {
+  const auto reason = fmt::format("no node runs the service {}, whose files take {:.1f} MiB in all",
+                                  service, static_cast<double>(bytes) / (1 << 20));
+  const auto next_step =
+      fmt::format("if no rollback will need its records, run services delete {}", service);
+  return {finding_code::service_unused, {}, reason, next_step, {service, std::to_string(bytes)}};
+}
+
 finding services_not_added(const node_names& nodes, const std::string& additions,
                            const std::string& cause, const std::string& next_step) {
   const auto reason = fmt::format("{} cannot add {} new {} to the cluster: {}", join_names(nodes),

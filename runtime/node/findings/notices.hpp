@@ -42,6 +42,8 @@ finding restart_needed(const node_names& nodes, const std::string& key, std::siz
 finding start_failed(const node_names& nodes, const std::string& error);
 finding file_differs(const node_names& nodes, const std::string& keys);
 finding state_differs(const node_names& nodes, const std::string& service);
+/// `bytes` is the size of the service's files on all nodes.
+finding service_unused(const std::string& service, std::uint64_t bytes);
 /// `additions` is "services" or "settings".
 finding services_not_added(const node_names& nodes, const std::string& additions,
                            const std::string& cause, const std::string& next_step);

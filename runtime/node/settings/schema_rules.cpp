@@ -349,6 +349,18 @@ result<std::string> select_services(std::string_view catalog,
   return encode_compactly(std::move(*selected));
 }
 
+result<std::string> forget_service(std::string_view catalog, const std::string& service) {
+  auto next = decode_catalog(catalog);
+  if (!next) return next.error();
+  const auto belongs_to_service = [&](const auto& entry) { return entry.first.service == service; };
+  for (auto& each : *next)
+    if (std::ranges::any_of(each.types, belongs_to_service) ||
+        std::ranges::any_of(each.names, belongs_to_service))
+      each.fingerprint = 0;
+  erase_services(*next, [&](const std::string& name) { return name == service; });
+  return encode_compactly(std::move(*next));
+}
+
 result<std::string> add_schemas_to_backup(std::string_view catalog, const program_schemas& own,
                                           std::string_view accepted) {
   return add_program(catalog, own, accepted, refused_restore);

@@ -45,6 +45,11 @@ result<std::string> add_versions(std::string_view catalog,
 result<std::string> select_services(std::string_view catalog,
                                     const std::set<std::string>& services);
 
+/// Returns the encoded `catalog` without the types and names of the deleted `service`. The versions
+/// that had them are no longer listed, because the name may next belong to other data. Errors:
+/// corrupted.
+result<std::string> forget_service(std::string_view catalog, const std::string& service);
+
 /// Like add_schemas() for the catalog of a backup. A refusal advises on the restore.
 result<std::string> add_schemas_to_backup(std::string_view catalog, const program_schemas& own,
                                           std::string_view accepted);

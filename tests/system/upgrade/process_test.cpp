@@ -218,7 +218,7 @@ TEST(SchemaChange, KeepsAnIncompatibleProgramFromStartingOrJoining) {
   EXPECT_TRUE(cluster.wait_until_ready()) << cluster.output("c");
 }
 
-TEST(ServiceChange, AddsAndRemovesAServiceNodeByNodeWithJoinedNodes) {
+TEST(ServiceChange, AddsRemovesAndDeletesAServiceNodeByNodeWithJoinedNodes) {
   const auto program = run_program(VERSIONED_BANK_PROGRAM);
   operated_cluster cluster{raft};
   const auto replies = [&](const std::string& node, const std::string& path, const char* text) {
@@ -253,11 +253,20 @@ TEST(ServiceChange, AddsAndRemovesAServiceNodeByNodeWithJoinedNodes) {
   cluster.join("e", "b");
   ASSERT_TRUE(replies("e", "/readyz", " 200 ")) << cluster.output("e");
   for (const auto* node : {"d", "b", "c"}) restart(node, false);
-  ASSERT_TRUE(replies("a", "/api/v1/nodes", "a drain does not move them"));
+  ASSERT_TRUE(replies("a", "/api/v1/cluster", "no node runs the service counter"));
   ASSERT_TRUE(cluster.succeeds("nodes remove c"));
 
   for (const auto* node : {"e", "d", "b", "a"}) restart(node, true);
   EXPECT_TRUE(counts_to("Get", "7"));
+
+  EXPECT_THAT(cluster.command("a", "services delete counter --yes").output, HasSubstr("a runs it"));
+  for (const auto* node : {"e", "d", "b", "a"}) restart(node, false);
+  EXPECT_THAT(cluster.command("a", "services delete counter").output, HasSubstr("pass --yes"));
+  ASSERT_TRUE(cluster.succeeds("services delete counter --yes"));
+  for (const auto* node : {"e", "d", "b", "a"})
+    EXPECT_TRUE(eventually([&] { return !fs::exists(cluster.data(node) / "counter"); })) << node;
+  for (const auto* node : {"a", "b", "d", "e"}) restart(node, true);
+  EXPECT_TRUE(counts_to("Get", "0"));
 }
 
 // -- docs/operate/recovery.md

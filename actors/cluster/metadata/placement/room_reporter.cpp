@@ -1,6 +1,7 @@
 #include "actors/cluster/metadata/placement/room_reporter.hpp"
 
 #include "runtime/core/records/partition.hpp"
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
@@ -8,8 +9,26 @@
 
 namespace understudy::metadata {
 
-node_room measure_room(const node_context& node) {
-  node_room room{.disk = node.disk_space->usage(), .replicas = node.disk_space->replicas()};
+namespace {
+
+std::map<std::string, unused_service> describe_unused(const node_context& node,
+                                                      const unused_service_sizes& sizes) {
+  std::map<std::string, unused_service> described;
+  for (const auto& [name, bytes] : sizes) {
+    auto& service = described[name];
+    service.bytes = bytes;
+    for (const auto& each : node.entity_host->services())
+      if (each.has_entities() && each.index.may_await(name)) service.is_awaited = true;
+  }
+  return described;
+}
+
+}  // namespace
+
+node_room measure_room(const node_context& node, const unused_service_sizes& unused) {
+  node_room room{.disk = node.disk_space->usage(),
+                 .replicas = node.disk_space->replicas(),
+                 .unused_services = describe_unused(node, unused)};
   if (!node.memory->is_limited()) return room;
   const auto sample = node.memory->status().sample;
   room.memory = rules::memory_room(sample);

@@ -146,13 +146,19 @@ void node_settings::adopt_settings(snapshot& next) {
 /// Applies the access rules and the users of `next`.
 void node_settings::adopt_access(snapshot& next) {
   const auto stored = access_rules_of(next.settings.text);
-  const auto rules = file_access_ ? stricter_of(stored, *file_access_) : stored;
+  auto rules = file_access_ ? stricter_of(stored, *file_access_) : stored;
   if (rules == stored) file_access_.reset();
   if (stored.allows_plain_text) awaits_insecure_ = false;
   next.parsed.http_hosts = rules.http_hosts;
   next.parsed.http_origins = rules.http_origins;
   // A node that knew no cluster has only guessed its rules, which the next start corrects.
   if (file_access_ && !plan_.knows_cluster) next.needs_new_start = true;
+
+  // Suppose that a file has added users, and has moved `admin` off loopback. If node c then commits
+  // the earlier file, nodes a and b still listen at the new addresses, and must stay closed.
+  const bool follows_file = plan_.file.is_applied && !plan_.file.settings.empty();
+  if (follows_file && !next.users.text.empty())
+    rules.anonymous = std::min(rules.anonymous, access_rules_of(plan_.file.settings).anonymous);
 
   auto table = user_table::parse(next.users.text, "the cluster's users", rules.anonymous);
   if (!table) {

@@ -113,6 +113,11 @@ class Settings(unittest.TestCase):
             self.assertEqual(stranger(), 401)
             self.assertEqual(cluster.request("a", "GET", "/api/v1/users", None, {"Authorization": "Bearer " + secret})[0], 200)
 
+            # Node a keeps its new address until its own turn in the rollback.
+            restart(cluster, "b", old)
+            cluster.wait_until("the rollback", lambda: cluster.get("b", "/api/v1/users"))
+            cluster.wait_until("the finding", lambda: "file_differs" in str(cluster.overview("b")))
+            self.assertEqual(stranger(), 401)
             restart(cluster, "a", old)
             cluster.wait_until("the rollback", lambda: cluster.get("a", "/api/v1/users"))
 

@@ -94,15 +94,15 @@ void update_tally(work_tally& tally, const hidden_key& key, std::optional<std::s
     tally.erase(part, key.name);
 }
 
-void update_aside_sender(partition_work& work, std::string_view name,
-                         std::optional<std::string_view> value) {
-  for (auto& [service, names] : work.aside_by_sender)
-    if (const auto found = names.find(name); found != names.end()) names.erase(found);
+void update_owed_answer(partition_work& work, const hidden_key& key,
+                        std::optional<std::string_view> value) {
+  for (auto& [service, names] : work.owed_answers)
+    names.erase(scheduled_name(key.section, key.name));
   if (!value) return;
   const stored_message held{*value};
   const auto sender = held->getSender().getService();
   if (held->getWantsAnswer() && sender != held->getReceiver().getService())
-    work.aside_by_sender[sender].emplace(name);
+    work.owed_answers[sender].insert(scheduled_name(key.section, key.name));
 }
 
 }  // namespace
@@ -301,6 +301,7 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
         if (work.is_driven) effect_admission_.count_closed(entity);
       }
       update_tally(work.tally, key, value);
+      update_owed_answer(work, key, value);
       return false;
     case section::timer: update_tally(work.tally, key, value); [[fallthrough]];
     case section::procedure:
@@ -317,7 +318,7 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
     case section::aside:
       update_tally(work.tally, key, value);
       update_tally(work.aside, key, value);
-      update_aside_sender(work, key.name, value);
+      update_owed_answer(work, key, value);
       return false;
     case section::summary: update_flow(work, key.name, value); return false;
     case section::park: work.park_rules = value.value_or(""); return value.has_value();
@@ -478,8 +479,8 @@ bool work_index::may_await(const std::string& service) const {
   };
   const std::lock_guard lock{mutex_};
   return std::ranges::any_of(partitions_, [&](const partition_work& work) {
-    const auto held = work.aside_by_sender.find(service);
-    const bool owes_answer = held != work.aside_by_sender.end() && !held->second.empty();
+    const auto held = work.owed_answers.find(service);
+    const bool owes_answer = held != work.owed_answers.end() && !held->second.empty();
     return work.scan_cursor || owes_answer || has_destination(work.channels) ||
            has_destination(work.effects);
   });

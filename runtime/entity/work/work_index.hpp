@@ -102,8 +102,9 @@ struct partition_work {
   std::set<std::string, std::less<>> dead_letters = {};
   work_tally tally = {};
   work_tally aside = {};  ///< The messages that are set aside, which `tally` counts too.
-  /// By the sender's service: the names of those of them that want an answer in another service.
-  std::map<std::string, std::set<std::string, std::less<>>, std::less<>> aside_by_sender = {};
+  /// By the sender's service: the open requests and the messages that are set aside, if they want
+  /// an answer in another service.
+  std::map<std::string, std::set<std::string>, std::less<>> owed_answers = {};
   flow_tally flows = {};
   /// The entity types that the records have and the program lacks, each with a bounded sample of
   /// its keys' hashes. A type is forgotten when all entities of its sample are erased.

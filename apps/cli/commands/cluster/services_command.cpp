@@ -50,9 +50,11 @@ class services_command final : public cli_command {
 
   int run() override {
     const auto& name = words_.front();
+    if (name.empty() || name.find_first_of("/.") != name.npos)
+      return usage_error("there is no service \"" + name + "\"");
     if (!is_confirmed_)
-      return usage_error("nothing was changed: this deletes all records of " + name +
-                         ", and cannot be undone; pass --yes");
+      return usage_error("nothing was changed: this deletes all records and all pending work of " +
+                         name + ", and cannot be undone; pass --yes");
     return target_.with_cluster(
         [&](const discovered_cluster& found) { return run_delete_service(found.config, name); });
   }

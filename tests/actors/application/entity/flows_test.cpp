@@ -228,6 +228,24 @@ TEST_F(OpenRequest, LeavesAReplyThatIsCountedAndFollowsTheCurrentRetention) {
   EXPECT_EQ(index.status().kept_replies + index.status().kept_reply_bytes, 0u);
 }
 
+TEST(OpenRequestOfAnotherService, KeepsThatServiceFromBeingDeleted) {
+  capnp::MallocMessageBuilder arena;
+  auto request = arena.initRoot<us::message::StoredMessage>();
+  request.initSender().setService("billing");
+  request.initReceiver().setService("shop");
+  request.setWantsAnswer(true);
+  const std::string value{us::text_of(capnp::messageToFlatArray(arena).asBytes())};
+
+  const auto definition = flows_service<>();
+  us::entities::work_index index{1, definition.kinds(), {}, /*reply_retention_ms=*/5};
+  const us::entities::hidden_key key{0, section::request, "desk"};
+  index.update(0, key, value, {});
+  EXPECT_TRUE(index.may_await("billing"));
+  EXPECT_FALSE(index.may_await("audit"));
+  index.update(0, key, std::nullopt, {});
+  EXPECT_FALSE(index.may_await("billing"));
+}
+
 TEST_F(OpenRequest, IsFoundByARetryWithoutTheReplyCache) {
   const us::entities::invoke_parts keyed{.entity = "desk", .key = "k", .idempotency_key = 7};
   const auto first = call<Ask>(keyed);

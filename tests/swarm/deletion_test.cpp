@@ -185,6 +185,17 @@ TEST_P(DeletedRecord, LeavesTheDiskOfANodeThatKeepsRestarting) {
   EXPECT_EQ(files_with_secret(), "");
 }
 
+TEST_P(DeletedRecord, LeavesTheDiskOfANodeThatIsDownAtTheSameTimeOfEachPeriod) {
+  write_and_delete();
+  for (int round = 0; round < 5; ++round) {
+    for (const auto* each : {"a", "b", "c"}) node(each).kill();
+    run_for(retain_seconds * 500ms);
+    for (const auto* each : {"a", "b", "c"}) node(each).start();
+    run_for(retain_seconds * 500ms);
+  }
+  EXPECT_EQ(files_with_secret(), "");
+}
+
 INSTANTIATE_TEST_SUITE_P(EachPattern, DeletedRecord,
                          testing::Values("'leader-follower'", "'leader-leader'", "'leaderless'"));
 

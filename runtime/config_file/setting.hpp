@@ -101,7 +101,7 @@ setting<Config> integer(std::string name, Integer Config::*member, setting_bound
   // A member that starts outside the bounds stands for "not set".
   const auto default_value = initial >= bounds.low ? std::to_string(initial) : "";
   return {{std::move(name), setting_type::integer, default_value, bounds},
-          [=](const toml_reader& from, const std::string& key, Config& out) {
+          [member, bounds](const toml_reader& from, const std::string& key, Config& out) {
             out.*member = static_cast<Integer>(from.integer_or(key, bounds.low, bounds.high, 0));
           }};
 }
@@ -112,7 +112,7 @@ setting<Config> length(std::string name, Duration Config::*member, setting_bound
   const auto initial = std::chrono::duration_cast<Unit>(Config{}.*member).count();
   const auto default_value = initial >= bounds.low ? std::to_string(initial) : "";
   return {{std::move(name), setting_type::integer, default_value, bounds},
-          [=](const toml_reader& from, const std::string& key, Config& out) {
+          [member, bounds](const toml_reader& from, const std::string& key, Config& out) {
             out.*member = Unit{from.integer_or(key, bounds.low, bounds.high, 0)};
           }};
 }
@@ -122,7 +122,7 @@ template <class Config, class Number>
 setting<Config> number(std::string name, Number Config::*member, setting_bounds bounds,
                        std::string default_value) {
   return {{std::move(name), setting_type::number, std::move(default_value), bounds},
-          [=](const toml_reader& from, const std::string& key, Config& out) {
+          [member, bounds](const toml_reader& from, const std::string& key, Config& out) {
             out.*member = from.number_or(key, static_cast<double>(bounds.low),
                                          static_cast<double>(bounds.high), 0);
           }};
@@ -131,7 +131,7 @@ setting<Config> number(std::string name, Number Config::*member, setting_bounds 
 template <class Config>
 setting<Config> boolean(std::string name, bool Config::*member) {
   return {{std::move(name), setting_type::boolean, Config{}.*member ? "true" : "false"},
-          [=](const toml_reader& from, const std::string& key, Config& out) {
+          [member](const toml_reader& from, const std::string& key, Config& out) {
             out.*member = from.boolean_or(key, false);
           }};
 }
@@ -156,9 +156,8 @@ setting<Config> choice(std::string name, Value Config::*member,
 /// Declares a key whose value the function `parse(from, key)` checks and returns.
 template <class Config, class Value, class Parse>
 setting<Config> parsed(setting_info info, Value Config::*member, Parse parse) {
-  return {std::move(info), [=](const toml_reader& from, const std::string& key, Config& out) {
-            out.*member = parse(from, key);
-          }};
+  return {std::move(info), [member, parse](const toml_reader& from, const std::string& key,
+                                           Config& out) { out.*member = parse(from, key); }};
 }
 
 }  // namespace setting_row

@@ -251,10 +251,9 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
     return each.first.second == node->name && each.first.first > world_.now();
   });
   prepare_changes(*node->access.settings, applications_[node->name] = application, options);
-  node->access.settings->start_again = [this, &host, start, count = host.start_count()] {
-    world_.after({}, [&host, start, count] {
+  node->access.settings->start_again = [this, &host, count = host.start_count()] {
+    world_.after({}, [&host, count] {
       if (!host.running() || host.start_count() != count || host.stopping()) return;
-      start.record_stop(*host.context()->ports.disk);
       host.request_stop();
       host.start();
     });
@@ -270,13 +269,18 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
       messages_.observe(event);
       if (own) own(event);
     };
-  return make_program(
+  const auto root = make_program(
       application, started,
       [this](const node_ptr& at, auto&) { return addresses.make_manager(at); },
       [this](replica_limits& limits) {
         if (has_tight_limits_) tighten(limits);
         if (damage.expires_keys) limits.idempotency_seconds = 1;
       })(system, node);
+  // As a real process does, record that a stop on request is no failed start.
+  root->attach_functor([start, disk = node->ports.disk](const caf::error& reason) {
+    if (reason == caf::exit_reason::user_shutdown) start.record_stop(*disk);
+  });
+  return root;
 }
 
 /// Returns the configuration with which `node` starts, or throws as the program would.

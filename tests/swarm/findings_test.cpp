@@ -27,7 +27,9 @@ scenario plan_for(std::string_view nodes, std::map<std::string, cluster_file::ta
 void expect_no_finding(scenario plan, std::uint64_t seeds = 3) {
   for (plan.seed = 1; plan.seed <= seeds; ++plan.seed) {
     for (auto& each : plan.commands) ++each.seed;
-    ASSERT_EQ(run_trial(plan).finding, "") << "seed " << plan.seed << "\n" << to_string(plan);
+    const auto result = run_trial(plan);
+    ASSERT_EQ(result.finding, "") << "seed " << plan.seed << "\n"
+                                  << to_string(plan) << result.timeline;
   }
 }
 

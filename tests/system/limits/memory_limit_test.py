@@ -138,7 +138,9 @@ class LimitedCluster(Cluster):
         marked = self.keys[:20 * self.options.partitions]  # Enough to reach each partition.
         self.for_all(marked, lambda key: [b"SET", key, b"last"])
         self.processes["c"].send_signal(signal.SIGCONT)
-        self.wait_until("c to catch up", lambda: set(self.client("c").run([[b"STRLEN", key] for key in marked])) == {b":4\r\n"})
+        # Without local reads, the leader would answer, and c would be stopped again before it has the snapshot.
+        reads = [[b"CLIENT", b"READS", b"local"], *([b"STRLEN", key] for key in marked)]
+        self.wait_until("c to catch up", lambda: set(self.client("c").run(reads)[1:]) == {b":4\r\n"})
 
 
 def measure(options, pattern):

@@ -46,6 +46,8 @@ KINDS = {
     "cluster-id": "cluster_id/MANIFEST",
     "directory-id": "cluster_id/DIRECTORY",
     "origin": "cluster_id/ORIGIN",
+    "start-record": "cluster_id/START",
+    "last-good-settings": "cluster_id/SETTINGS",
     "view": "cluster-view",
     "view-reserve": r"cluster-view\.new",
     "temporary": r".*\.(new|dbtmp)",

@@ -164,8 +164,9 @@ TEST_F(SharedSettings, FollowAChangedFileWithApplySettings) {
     restart("c");
     EXPECT_TRUE(eventually([&] {
       const auto response = cluster.https("GET /readyz", cluster.bearer("reader"), "", "c");
-      return response.starts_with("503") && response.find("its new settings to the cluster: " +
-                                                          cluster.config_file()) != response.npos;
+      return response.starts_with("503") &&
+             response.find("its new settings to the cluster: ") != response.npos &&
+             response.find(cluster.config_file()) != response.npos;
     }));
     edit(mistake, "");
     EXPECT_TRUE(prints("status --json", "services_not_added"));

@@ -138,14 +138,14 @@ TEST_F(StateEngine, CanBeSwitchedAtRestart) {
   cluster_.start_all();
   write(1500);
   expect_all_at(wait_for_leader());
-  // Switching back to the in-memory engine with a compacted log makes the node print instructions.
-  // The node could recover locally only from a full snapshot, such as one created for a peer.
+  // The snapshots of RocksDB contain no records, so a node stays with it until the node is reset.
   cluster_.kill_hard("c");
   apply(in_memory);
   cluster_.start("c");
   EXPECT_TRUE(eventually([&] {
-    return has_logged("c", "again, or empty this node's data directory");
+    return cluster_.command("b", "status --json").output.find("state_differs") != std::string::npos;
   })) << cluster_.output("c");
+  make_leader("c");
   expect_all_at(wait_for_leader());
 }
 

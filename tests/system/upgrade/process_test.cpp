@@ -259,7 +259,8 @@ TEST(ServiceChange, AddsRemovesAndDeletesAServiceNodeByNodeWithJoinedNodes) {
   for (const auto* node : {"e", "d", "b", "a"}) restart(node, true);
   EXPECT_TRUE(counts_to("Get", "7"));
 
-  EXPECT_THAT(cluster.command("a", "services delete counter --yes").output, HasSubstr("a runs it"));
+  EXPECT_THAT(cluster.http_post("a", "/api/v1/settings/services/counter/delete", ""),
+              HasSubstr("a runs it"));
   for (const auto* node : {"e", "d", "b", "a"}) restart(node, false);
   EXPECT_THAT(cluster.command("a", "services delete counter").output, HasSubstr("pass --yes"));
   ASSERT_TRUE(cluster.succeeds("services delete counter --yes"));

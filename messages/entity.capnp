@@ -319,6 +319,7 @@ struct ActorRequest {
   order @9 :UInt64;          # These two fields are those of attempt_id.
   previous @10 :UInt64;
   isForAnyNode @12 :Bool;    # True if the sender has chosen this node among the instances.
+  caller @13 :Caller;        # Absent if the caller has no name. Its `user` is not set.
 }
 
 struct ActorReply {

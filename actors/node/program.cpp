@@ -451,6 +451,7 @@ bool is_plain_path(std::string_view path) {
   constexpr std::string_view allowed =
       "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./";
   constexpr auto none = std::string_view::npos;
+  if (path == "/") return true;
   return path.starts_with('/') && !path.ends_with('/') && path.find_first_not_of(allowed) == none &&
          path.find("//") == none && path.find("/.") == none;
 }
@@ -467,6 +468,7 @@ caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
   if (!versions) throw std::runtime_error{versions.error().text};
   node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                   disk_limit::log_reserve_of(complete));
+  node->access.authenticate = shared.application.authenticate;
   load_crashes(*node, shared.application.version,
                start_values_of(origin_of(*shared.config).shared_settings));
 
@@ -498,7 +500,7 @@ void validate_pages(const app& application) {
     if (!is_plain_path(path))
       throw std::invalid_argument{
           subject +
-          "invalid path; use a path such as /shop or /shop/logo.png, whose segments consist of "
+          "invalid path; use a path such as /, /shop or /shop/logo.png, whose segments consist of "
           "letters, digits, '-', '_' and '.', and do not start with '.'"};
     const auto top = path.substr(0, path.find('/', 1));
     if (top == "/api" || top == "/healthz" || top == "/readyz" || top == "/metrics")

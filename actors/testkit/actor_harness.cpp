@@ -141,7 +141,8 @@ actor_harness::~actor_harness() = default;
 
 std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
                                                 std::shared_ptr<capnp::MessageBuilder> body,
-                                                std::chrono::milliseconds timeout) {
+                                                std::chrono::milliseconds timeout,
+                                                const principal& caller) {
   check_timeout(timeout);
 
   // Waiting for the result advances virtual time.
@@ -159,7 +160,8 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
     const auto complete = [result, to = proxy.address()](const call_outcome& ended) {
       post(caf::actor_cast<caf::actor>(to), task{[result, ended] { result->complete(ended); }});
     };
-    start_actor_call(proxy, receiver_.name, {type, body, complete, {.timeout = timeout}});
+    start_actor_call(proxy, receiver_.name,
+                     {type, body, complete, {.on_behalf_of = caller, .timeout = timeout}});
   };
   if (is_running_)
     send();

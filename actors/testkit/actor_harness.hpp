@@ -32,7 +32,7 @@ class actor_harness final : private call_transport {
 
   /// Passes a request to the actor, and runs the actor until it is idle.
   std::shared_ptr<call_state> call(std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body,
-                                   std::chrono::milliseconds timeout);
+                                   std::chrono::milliseconds timeout, const principal& caller);
   void advance(duration length);
   void set_job_duration(duration length);
   void set_reachable(const std::string& name, bool is_reachable);

@@ -10,6 +10,7 @@
 
 #include "actors/application/plain/actor_transport.hpp"
 #include "actors/client/partitioned_client.hpp"
+#include "runtime/core/calls/actor_options.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/simulation/sim_node.hpp"
 
@@ -214,8 +215,7 @@ void simulated_client::start_watch(std::shared_ptr<detail::watch_state> watch) {
 
 std::vector<std::shared_ptr<detail::call_state>> simulated_client::submit(
     std::span<const request_builder> builders, const submit_options& options) {
-  if (options.on_behalf_of)
-    throw std::invalid_argument{"only a request to an entity has a caller; omit on_behalf_of"};
+  if (options.on_behalf_of) throw std::invalid_argument{detail::no_caller_text};
   std::vector<std::shared_ptr<detail::call_state>> calls(builders.size());
   for (auto& each : calls) each = make_call();
   if (!sim::is_inside_actor(node_)) {

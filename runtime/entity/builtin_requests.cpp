@@ -598,11 +598,21 @@ std::shared_ptr<capnp::MessageBuilder> make_invoke(const invoke_parts& parts) {
   if (!parts.user.empty()) request.getCaller().setUser(std::string{parts.user});
 
   // The end user on whose behalf the call is made, if there is one.
-  if (parts.caller == nullptr || parts.caller->name.empty()) return built;
-  request.getCaller().setName(parts.caller->name);
-  auto groups = request.getCaller().initGroups(static_cast<unsigned>(parts.caller->groups.size()));
-  for (unsigned i = 0; i < groups.size(); ++i) groups.set(i, parts.caller->groups[i]);
+  if (parts.caller != nullptr && !parts.caller->name.empty())
+    write_caller(request.getCaller(), *parts.caller);
   return built;
+}
+
+void write_caller(message::Caller::Builder out, const principal& caller) {
+  out.setName(caller.name);
+  auto groups = out.initGroups(static_cast<unsigned>(caller.groups.size()));
+  for (unsigned i = 0; i < groups.size(); ++i) groups.set(i, caller.groups[i]);
+}
+
+principal read_caller(message::Caller::Reader caller) {
+  principal found{caller.getName()};
+  for (const auto group : caller.getGroups()) found.groups.emplace_back(group);
+  return found;
 }
 
 }  // namespace understudy::entities

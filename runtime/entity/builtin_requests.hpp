@@ -52,4 +52,8 @@ struct invoke_parts {
 
 std::shared_ptr<capnp::MessageBuilder> make_invoke(const invoke_parts& parts);
 
+/// Writes the name and the groups of `caller`.
+void write_caller(message::Caller::Builder out, const principal& caller);
+principal read_caller(message::Caller::Reader caller);
+
 }  // namespace understudy::entities

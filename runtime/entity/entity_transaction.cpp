@@ -29,6 +29,7 @@
 #include "runtime/core/records/erased_text_check.hpp"
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
+#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/work/stored_work.hpp"
@@ -226,10 +227,7 @@ capnp::AnyPointer::Builder entity_transaction::add_outgoing(detail::outgoing_mes
 }
 
 principal entity_transaction::caller() const {
-  if (!input_.call) return {};
-  principal found{input_.call->getCaller().getName()};
-  for (const auto group : input_.call->getCaller().getGroups()) found.groups.emplace_back(group);
-  return found;
+  return input_.call ? read_caller(input_.call->getCaller()) : principal{};
 }
 
 void entity_transaction::log(std::string_view text) {

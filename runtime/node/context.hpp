@@ -5,6 +5,7 @@
 /// Each start of a node creates a new context, which the node's program completes before it spawns
 /// an actor. The context is then immutable, except for members that synchronize internally.
 
+#include <understudy/authenticate.hpp>
 #include <understudy/node_info.hpp>
 
 #include "runtime/caf/systems.hpp"
@@ -89,6 +90,8 @@ struct node_access {
   std::shared_ptr<user_directory> users;
   /// The shared settings that are in effect. Null if the node has no cluster file, as in `guard`.
   std::shared_ptr<node_settings> settings;
+  /// The program's app::authenticate. May be empty.
+  authenticate_hook authenticate = {};
 
   /// Returns true if the node's connections use TLS, which they never do in a simulation.
   bool uses_tls() const { return certificates != nullptr; }

@@ -1,11 +1,11 @@
 #!/usr/bin/python3
 """Measures the tables of docs/reference/performance.md, prints them in Markdown, and draws the page's plot.
 
-`make bench` runs this script. It takes about 25 minutes, and needs an otherwise idle machine. The section "failover" needs root.
+`make bench` runs this script. It takes about 30 minutes, and needs an otherwise idle machine. The section "failover" needs root.
 Each run starts a new cluster on loopback, and the systems of a table take turns, so that a change in the machine's speed affects
 all of them. A run with a failed request ends the script, because its rate would mean nothing.
 """
-import argparse, contextlib, functools, json, os, pathlib, re, statistics, subprocess, sys, tempfile
+import argparse, contextlib, functools, json, os, pathlib, re, resource, statistics, subprocess, sys, tempfile
 
 sys.dont_write_bytecode = True
 HERE = pathlib.Path(__file__).resolve().parent
@@ -209,6 +209,46 @@ def parallel():
     print_table("handler, us", {us: functools.partial(measure_parallel, us) for us in (1000, 200, 0)}, options.rounds)
 
 
+def measure_connections(has_login, has_tls, counts):
+    """Returns the successful calls per second at the port `http` for each number of connections."""
+    users = 'users = "users.toml"\n' if has_login else ""
+    settings = {node: 'memory_max = "1GiB"' for node in "abc"}
+    settings["a"] += "\npriority = 2"
+    with Cluster(options.build / "bin/counter", f'profile = "lan"\n{users}[service.counter]', tls=has_tls, http_port=True,
+                 node_settings=settings) as cluster:
+        headers = []
+        if has_login:
+            secret = cluster.run(*"users add ann --role operate --file users.toml".split(), check=True).split()[-1]
+            headers = ["-H", f"Authorization: Bearer {secret}"]
+        for words in ("init", "node a", "node b", "node c") if has_tls else ():
+            cluster.run("certs", *words.split(), "--dir", "certs", "--config", "cluster.toml", check=True)
+        cluster.start("abc")
+        cluster.wait_until("ready nodes", lambda: all(cluster.request(node, "GET", "/readyz")[0] == 200 for node in "abc"))
+        script = cluster.directory / "load.lua"
+        script.write_text("""n = 0
+            init = function() head, tail = wrk.format("POST", "/api/v1/services/counter/counter/KEY/Add", nil, '{"amount":1}'):match("(.*)KEY(.*)") end
+            request = function() n = n + 1; return head .. n % 100000 .. tail end
+            done = function(s) print("result", (s.requests - s.errors.status) / s.duration * 1e6, s.errors.connect + s.errors.read + s.errors.write) end""")
+
+        def rate(count):
+            url = f"{'https' if has_tls else 'http'}://127.0.0.1:{cluster.http_ports['a']}"
+            text = output_of("wrk", "-t1", "--timeout=30s", f"-c{count}", f"-d{options.seconds}s", "-s", script, *headers, url)
+            successes, broken = map(float, text.split("result")[1].split())
+            if broken:
+                sys.exit(f"some connections were reset:\n{text}")
+            return successes
+
+        return {f"{count:,}": rate(count) for count in counts}
+
+
+def connections():
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    row = lambda *arguments: functools.partial(measure_connections, *arguments)
+    counts = (100, 1000, 4096, 10_000)
+    print_table("connections", {"without users": row(False, False, counts), "with a login": row(True, False, counts)})
+    print_table("connections", {"with a login and TLS": row(True, True, (100, 1000, 2000))})
+
+
 def plot():
     import matplotlib.pyplot as pyplot
     pyplot.rcParams["svg.fonttype"] = "none"
@@ -311,7 +351,8 @@ def resources():
     print_table("partitions of an idle node", {count: functools.partial(measure_idle, count) for count in (1, 1000)})
 
 
-SECTIONS = {each.__name__: each for each in (failover, stores, patterns, costs, counts, entities, messages, parallel, actors, plot, resources)}
+SECTIONS = {each.__name__: each for each in (failover, stores, patterns, costs, counts, entities, messages, parallel, connections, actors, plot,
+                                             resources)}
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 path = lambda text: pathlib.Path(text).resolve()

@@ -1,6 +1,7 @@
 #include "tests/support/bug_drill.hpp"
 
 #include "messages/text.hpp"
+#include "runtime/live/net/http/end_user_login.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"
 #include "tests/support/outside_call.hpp"
 
@@ -162,6 +163,20 @@ void bug_drill::run_round() {
   ++sent_count_;  // The next round sends each key through another node.
 }
 
+/// Does what an HTTP thread does with a request. Each user has an address.
+void bug_drill::log_in(sim::node& entry, const std::string& token, const std::string& user) {
+  http_request request{.method = "GET",
+                       .path = "/",
+                       .body = "",
+                       .headers = {{"Authorization", "Bearer " + token}},
+                       .peer = user == "ann" ? "10.2.0.1:4000" : "10.2.0.2:4000"};
+  std::optional<http_response> refusal;
+  entry.call([&] { refusal = identify_end_user(*entry.context(), request); });
+  const auto& bad_keys = current_release().bad_keys;
+  const bool is_good = !bad_keys.empty() && !bad_keys.contains(token);
+  if (is_good && refusal && refusal->status == 500) parked_good_key_ = token + ": " + refusal->body;
+}
+
 void bug_drill::send(sim::node& entry, const std::string& key, const std::string& user) {
   if (!entry.running()) return;
   const auto& kind = planted_.kind;
@@ -171,6 +186,11 @@ void bug_drill::send(sim::node& entry, const std::string& key, const std::string
     const simulated_connection connection{entry, "visitor", /*is_exact=*/true, address};
     connection.send(key);
     connections_.insert_or_assign(key, connection);
+    return;
+  }
+
+  if (kind.receiver == "login") {
+    log_in(entry, key, user);
     return;
   }
 

@@ -65,6 +65,7 @@ class bug_drill {
   void collect_outcomes();
   void run_round();
   void send(sim::node& entry, const std::string& key, const std::string& user);
+  void log_in(sim::node& entry, const std::string& token, const std::string& user);
   sim::node& next_node();
 
   drill_site site_;

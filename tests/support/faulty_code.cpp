@@ -206,6 +206,10 @@ void add_faulty_code(app& program, service& target, bool has_one_leader) {
   program.actors.push_back(on_each_node<apprentice>("apprentice", apprentice_behavior));
   program.actors.push_back(on_each_connection<visitor>("visitor"));
 
+  program.authenticate = [](const request_headers& headers) -> std::optional<principal> {
+    run_code("authenticate", headers.bearer_token().value_or(""));
+    return std::nullopt;
+  };
   program.on_commit = [other = program.on_commit](const commit_event& event) {
     if (other) other(event);
     run_code("commit_hook");

@@ -35,8 +35,8 @@ struct code_kind {
   /// The name of the code in the status. "{}" stands for the service.
   std::string_view handler;
   trigger started_by;
-  /// Where the client's request goes: "gadget", "procedure", "EditDraft", "CountDrafts" or an
-  /// actor.
+  /// Where the client's request goes: "gadget", "procedure", "EditDraft", "CountDrafts", an
+  /// actor, or "login" for a request whose bearer token is the key.
   std::string_view receiver = {};
   bool has_key = true;
   bool is_on_event_loop = true;
@@ -73,6 +73,7 @@ inline constexpr auto code_kinds = std::to_array<code_kind>({
     {"caf_request",      "Trigger to apprentice",           trigger::client,     "apprentice",  true,  false},
     {"caf_message",      "ordinary CAF actors",             trigger::start,      "",            false, false},
     {"connection",       "actor visitor",                   trigger::connection},
+    {"authenticate",     "authenticate",                    trigger::client,     "login",       true,  false},
 });
 // clang-format on
 

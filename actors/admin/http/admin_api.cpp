@@ -138,19 +138,13 @@ void adapt_to_leaderless(submit_options& options, const read_policy& configured)
   options.reads.staleness = configured.staleness;
 }
 
-/// Returns the response of /readyz for a client that may not read the status. The reasons and the
-/// warnings contain the names and addresses of nodes.
-http_response readiness_without_details(bool is_ready) {
-  return is_ready ? http_status(200, "ready")
-                  : http_error(503, "the node is not ready; the reason needs the role read");
-}
-
 /// Returns a response if the request names a different node or cluster, otherwise nullopt.
 std::optional<http_response> reject_if_misdirected(const node_context& node,
                                                    const http_request& request) {
   const auto target = request.headers.find(target_node_header);
   if (target == request.headers.end() || target->second == node.cluster + "/" + node.name)
     return std::nullopt;
+  if (is_from_public(request)) return http_error(http_misdirected_request, "this is another node");
   return http_error(http_misdirected_request,
                     "this is node " + node.name + " of cluster " + node.cluster);
 }
@@ -259,21 +253,20 @@ std::vector<route> admin_api::client_routes() const {
     if (owner != nullptr && owner->find(listing.names[1]) != nullptr)
       return reject_call(listing, 405, "send requests with POST and a JSON body");
     // No handler could refuse the list, and keys are often the names of the end users.
-    if (listing.access.is_program())
+    if (listing.access.is_program() || listing.request.port != http_port::admin)
       return reject_call(listing, 403, "the keys are not public; list them at the admin address");
     list_entity_keys(listing);
   };
   const auto describe = [this](const routed_request& asked) {
-    asked.reply.send(
-        {.body = describe_services(*node_, services_, service_configs_, asked.request.port),
-         .headers = {{"Understudy-User", asked.access.user_name()}}});
+    asked.reply.send({.body = describe_services(*node_, services_, service_configs_, asked.request),
+                      .headers = {{"Understudy-User", asked.access.user_name()}}});
   };
   // clang-format off
   return {
       {"POST", "/api/v1/services/{service}/{entity}/{key}/{request}", read, call,
        {{"acknowledge"}, {"reads"}, {"after"}, {"key"}}, opaque_body{}, with_caller},
       {"POST", "/api/v1/services/{service}/{type}", read, execute,
-       {{"acknowledge"}, {"reads"}, {"after"}, {"node"}}, opaque_body{}, by_key},
+       {{"acknowledge"}, {"reads"}, {"after"}, {"node"}}, opaque_body{}, with_caller},
       {"GET", "/api/v1/services/{service}/{entity}/{key}/{request}", read, call,
        {{"id"}, {"key"}}, {}, with_caller | route::by_first_parameter},
       {"DELETE", "/api/v1/services/{service}/{entity}/{key}/{request}", user_role::write, call,
@@ -298,7 +291,7 @@ std::vector<route> admin_api::status_routes() const {
       {"GET", "/healthz", anybody, std::bind_front(&admin_api::send_health, this),
        {}, {}, route::socket_thread | route::any_parameters | route::both_ports},
       {"GET", "/readyz", anybody, std::bind_front(&admin_api::send_readiness, this),
-       {}, {}, route::any_parameters | route::both_ports},
+       {}, {}, route::socket_thread | route::any_parameters | route::both_ports},
       {"GET", "/api/v1/node-keys", anybody, send_node_keys},
       {"GET", "/metrics", read, scrape},
       {"GET", "/api/v1/status", read, std::bind_front(&admin_api::send_status, this),
@@ -371,11 +364,12 @@ void admin_api::add_action(const std::string& path, std::function<bool()> action
 
 void admin_api::add_page(const std::string& path, http_response response) {
   response.headers.emplace("Content-Security-Policy", "frame-ancestors 'none'");
+  response.shared_body = std::make_shared<const std::string>(std::exchange(response.body, {}));
   const auto send = [page = std::move(response)](const routed_request& call) {
     call.reply.send(page);
   };
   // A client needs the page before its first call, even if it may access only some keys.
-  auto options = route::some_keys | route::end_users;
+  auto options = route::some_keys | route::end_users | route::socket_thread;
   if (path == openapi_path)
     options |= route::both_ports;
   else
@@ -399,27 +393,37 @@ void admin_api::handle(http_request request, const http_reply& reply) const {
 void admin_api::send_status(const routed_request& call) const {
   with_node_snapshot(
       call.reply,
-      [this, call](const node_snapshot& view) {
-        call.reply.send({200, node_status_json(*node_, view, reported_, call.is_true("partitions"),
+      [this, call](const snapshot_ptr& view) {
+        call.reply.send({200, node_status_json(*node_, *view, reported_, call.is_true("partitions"),
                                                extension_)});
       },
       describe_silence(*node_));
 }
 
 void admin_api::send_readiness(const routed_request& call) const {
-  with_node_snapshot(call.reply, [this, call](const node_snapshot& view) {
-    const auto reason = unready_reason(*node_, view, reported_);
+  with_node_snapshot(call.reply, [this, call](const snapshot_ptr& view) {
+    // Concurrent probes share a snapshot. Judging it for each would let them occupy the worker.
+    if (readiness_.of.lock() != view) readiness_ = {view, judge_readiness(*view)};
 
-    // A load balancer needs only the status code, and may have no login.
-    if (!call.access.allows(user_role::read))
-      return call.reply.send(readiness_without_details(reason.empty()));
-    if (!reason.empty()) return call.reply.send(http_error(503, reason + dial_errors_text(*node_)));
-
-    // A ready node may still have a problem that an operator should know of.
-    call.reply.send(http_status(200, "ready",
-                                readiness_warning(*node_, services_with_full_disk(view),
-                                                  metadata_problem(view), lease_warning(view))));
+    // A load balancer needs only the status code. The texts name nodes and their addresses.
+    const auto& verdict = readiness_.response;
+    if (!call.access.is_public() && call.access.allows(user_role::read))
+      call.reply.send(verdict);
+    else if (verdict.status == 200)
+      call.reply.send(http_status(200, "ready"));
+    else
+      call.reply.send(http_error(503, "the node is not ready; the reason needs the role read"));
   });
+}
+
+http_response admin_api::judge_readiness(const node_snapshot& view) const {
+  const auto reason = unready_reason(*node_, view, reported_);
+  if (!reason.empty()) return http_error(503, reason + dial_errors_text(*node_));
+
+  // A ready node may still have a problem that an operator should know of.
+  return http_status(200, "ready",
+                     readiness_warning(*node_, services_with_full_disk(view),
+                                       metadata_problem(view), lease_warning(view)));
 }
 
 void admin_api::send_health(const routed_request& call) const {
@@ -442,7 +446,7 @@ void admin_api::send_health(const routed_request& call) const {
 }
 
 void admin_api::with_node_snapshot(const http_reply& reply,
-                                   std::function<void(const node_snapshot&)> callback,
+                                   std::function<void(const snapshot_ptr&)> callback,
                                    const std::string& cause_of_silence) const {
   reply.set_fallback(status_timeout,
                      http_error(503, "the node does not respond" + cause_of_silence));
@@ -450,7 +454,7 @@ void admin_api::with_node_snapshot(const http_reply& reply,
   if (auto admin = node_->registry->find(admin_key()))
     understudy::post(admin, node_snapshot_query{
                                 [reply, callback = std::move(callback)](const snapshot_ptr& view) {
-                                  reply.run_on_worker([view, callback] { callback(*view); });
+                                  reply.run_on_worker([view, callback] { callback(view); });
                                 }});
   else if (is_stopping(*node_))
     reply.send(http_error(503, "the node is stopping"));
@@ -481,9 +485,14 @@ void admin_api::reject_call(const routed_request& call, int status,
 }
 
 void admin_api::call_service(routed_request& call) const {
-  // These handlers see no caller, so they could not keep a visitor away from other users' records.
-  if (call.access.is_program())
-    return reject_call(call, 403, "this server offers only the requests of entities");
+  // A handler that sees no caller could not keep an end user away from other users' records.
+  const auto* actor = node_->entity_host->find_actor(call.names[0]);
+  if (actor == nullptr || actor->is_caf_actor) {
+    if (call.access.is_program())
+      return reject_call(call, 403, "end users may send only the requests of entities and actors");
+    if (call.access.is_impersonating())
+      return calls_.refuse(call.names[0], no_caller_response(), call.reply);
+  }
 
   // Find the request type. An internal request is reported as missing, like an unknown one.
   const auto& name = call.names[1];
@@ -548,6 +557,7 @@ void admin_api::execute_call(const call_target& target, routed_request& call) co
   const bool runs_on_each_node = actor != nullptr && !actor->is_singleton;
   if (request.query.contains("node") && !runs_on_each_node)
     return reject_call(call, 400, "node: " + name + " is not an actor on each node; omit it");
+  if (actor != nullptr && !access.caller().name.empty()) options->on_behalf_of = access.caller();
 
   // The header `Prefer: wait=N` sets how long the client waits for the reply.
   const auto wait = parse_wait_preference(request);

@@ -2,7 +2,7 @@
 /// The route table of a node's HTTP API. A test compares it with docs/reference/commands.md.
 ///
 /// The handlers never block. A handler sends a message to an actor and responds when the actor
-/// replies. Service requests and /healthz are handled on the HTTP server's socket threads, so that
+/// replies. Service requests and probes are handled on the HTTP server's socket threads, so that
 /// a busy worker delays neither. These handlers run in parallel. All other handlers run on the one
 /// worker thread. Errors are JSON objects of the form {"error": "..."}.
 
@@ -66,8 +66,9 @@ class admin_api {
 
   void send_health(const routed_request& call) const;
   void send_readiness(const routed_request& call) const;
+  http_response judge_readiness(const node_snapshot& view) const;
   void send_status(const routed_request& call) const;
-  /// Executes a record-level request.
+  /// Executes a record-level request, or calls a plain actor.
   void call_service(routed_request& call) const;
   void call_entity(routed_request& call) const;
   void watch_entity(routed_request& call) const;
@@ -80,7 +81,7 @@ class admin_api {
   void transfer_leaders(const routed_request& call) const;
   /// Collects the node's status from the admin actor and runs `callback` on the worker thread.
   void with_node_snapshot(const http_reply& reply,
-                          std::function<void(const node_snapshot&)> callback,
+                          std::function<void(const snapshot_ptr&)> callback,
                           const std::string& cause_of_silence = {}) const;
   const service* find_service(std::string_view name) const;
   const service_config* find_config(std::string_view service) const;
@@ -97,6 +98,11 @@ class admin_api {
   std::vector<route> routes_;
   mutable call_batcher calls_;
   mutable cluster_api cluster_;
+  /// The response to /readyz for the latest snapshot. Only the worker thread accesses it.
+  mutable struct {
+    std::weak_ptr<const node_snapshot> of;
+    http_response response;
+  } readiness_;
 };
 
 }  // namespace understudy

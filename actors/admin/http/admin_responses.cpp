@@ -37,6 +37,12 @@ std::optional<std::uint64_t> parse_etag(std::string_view text) {
   return digest;
 }
 
+http_response no_caller_response() {
+  return http_error(400,
+                    "only a request to an entity or a plain actor has a caller; omit "
+                    "Understudy-Caller, --as or on_behalf_of");
+}
+
 http_response conflict_response(std::string_view text) {
   return http_failure(409, "rejected", "rejected", text);
 }
@@ -47,8 +53,10 @@ http_response conflict_response(const failure& error) {
 
 http_response rejected_response(message::Reason reason, std::string_view text,
                                 const std::string& code) {
-  return http_failure(http_status_of(outcome_kind::rejected, reason), "rejected", name_of(reason),
-                      text, code);
+  auto response = http_failure(http_status_of(outcome_kind::rejected, reason), "rejected",
+                               name_of(reason), text, code);
+  response.has_application_text = reason == message::Reason::UNAVAILABLE;
+  return response;
 }
 
 http_response unknown_response(std::string_view text, message::Reason reason) {

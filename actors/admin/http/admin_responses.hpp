@@ -34,6 +34,8 @@ std::optional<std::uint64_t> parse_etag(std::string_view text);
 inline constexpr const char* target_node_header = "Understudy-Node";
 inline constexpr int http_misdirected_request = 421;
 
+/// Builds the response to a request that names an end user, although no handler would see one.
+http_response no_caller_response();
 /// Builds the response with status 409 to an operator's request that the cluster's rules refuse.
 http_response conflict_response(std::string_view text);
 /// Like the above, and passes the name of the error's code in the member `code`.

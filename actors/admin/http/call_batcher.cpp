@@ -25,6 +25,7 @@
 
 #include <capnp/dynamic.h>
 
+#include <atomic>
 #include <deque>
 #include <map>
 
@@ -79,8 +80,11 @@ http_response cancelled_response(int status, const call_outcome& outcome) {
 http_response response_of(const call_outcome& outcome, capnp::StructSchema reply, bool is_read_only,
                           bool is_capnp, std::size_t bytes_max) {
   switch (outcome.kind) {
-    case outcome_kind::rejected:
-      return rejected_response(outcome.reason, outcome.text, outcome.code);
+    case outcome_kind::rejected: {
+      auto response = rejected_response(outcome.reason, outcome.text, outcome.code);
+      if (outcome.is_passed_on) response.has_application_text = false;
+      return response;
+    }
     case outcome_kind::unknown: return unknown_response(outcome.text, outcome.reason);
     case outcome_kind::cancelled: return cancelled_response(410, outcome);
     case outcome_kind::accepted:  // batch::on_outcome() has waited instead.
@@ -219,9 +223,12 @@ std::string audited_action_of(const call_target& target, capnp::MessageBuilder& 
 /// The length at which the audit log cuts an action, which may contain a client's data.
 constexpr std::size_t audited_action_bytes_max = 256;
 
-/// Each call has a number, by which a disconnect cancels it at the gateway. The port and the
-/// embedding program have a batcher each, so this bit keeps their numbers apart.
-constexpr std::uint64_t program_caller_bit = std::uint64_t{1} << 62;
+/// Returns the number by which a disconnect cancels a call at the gateway (request_flow::caller).
+/// The top bit separates the calls of all batchers from those of other frontends.
+std::uint64_t next_http_caller() {
+  static std::atomic<std::uint64_t> last{std::uint64_t{1} << 63};
+  return ++last;
+}
 
 }  // namespace
 
@@ -477,8 +484,7 @@ void call_batcher::execute(const std::string& service_name, const call_target& t
     }
 
   // Number the call, so that the gateway can withdraw it if its client disconnects.
-  const auto number = ++last_caller_;
-  const auto caller = access.is_program() ? number | program_caller_bit : number;
+  const auto caller = next_http_caller();
   reply.on_disconnect([node = node_.get(), service_name, caller] {
     understudy::post(node->registry->find(gateway_key(service_name)), cancel_call{caller});
   });

@@ -17,7 +17,6 @@
 #include "runtime/live/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
 
-#include <atomic>
 #include <memory>
 #include <string>
 #include <variant>
@@ -52,8 +51,6 @@ class call_batcher {
   std::weak_ptr<batch>& open_batch(const std::string& service_name) const;
 
   const node_ptr node_;
-  /// The last request_flow::caller. The top bit separates HTTP calls from those of other frontends.
-  std::atomic<std::uint64_t> last_caller_{std::uint64_t{1} << 63};
 };
 
 }  // namespace understudy

@@ -96,7 +96,7 @@ class event_stream final : public subscription {
 
     // `retry` sets the delay in milliseconds after which a browser reconnects. X-Accel-Buffering
     // keeps nginx from holding events back.
-    const http_headers headers{{"Cache-Control", "no-store"}, {"X-Accel-Buffering", "no"}};
+    const http_headers headers{{"X-Accel-Buffering", "no"}};
     if (!reply_.start_stream({200, "retry: 500\n\n", "text/event-stream", headers}, on_state))
       *has_ended_ = true;
   }
@@ -122,9 +122,10 @@ class event_stream final : public subscription {
   }
 
   void end(const call_outcome& rejection) override {
-    const auto response = rejected_response(rejection.reason, rejection.text, rejection.code);
+    auto response = rejected_response(rejection.reason, rejection.text, rejection.code);
     // After the head of the response, only an event can carry the rejection.
     if (!has_started_) return reply_.send(response);
+    if (access_.is_public()) response = without_cluster_details(std::move(response));
     (void)reply_.write("event: rejected\ndata: " + response.body + "\n\n");
   }
 
@@ -132,7 +133,7 @@ class event_stream final : public subscription {
     if (*has_ended_) return true;
     // Before the stream starts, no callback reports a disconnect.
     if (!has_started_ && reply_.is_abandoned()) return true;
-    return !access_.allows(user_role::read, key_);
+    return access_.has_expired() || !access_.allows(user_role::read, key_);
   }
 
   /// Sends a comment line, which clients ignore.
@@ -562,7 +563,8 @@ void stream_entity(const node_context& node, const std::string& service,
 }
 
 std::string describe_services(const node_context& node, const std::vector<service>& services,
-                              const std::vector<service_config>& configs, http_port port) {
+                              const std::vector<service_config>& configs,
+                              const http_request& request) {
   return make_json<message::ServiceList>([&](message::ServiceList::Builder out) {
     auto list = out.initServices(static_cast<unsigned>(services.size()));
     for (unsigned i = 0; i < list.size(); ++i) {
@@ -581,7 +583,7 @@ std::string describe_services(const node_context& node, const std::vector<servic
       listed.setAnyNode(config == configs.end() || is_independent_of_node(*config));
       write_service_requests(listed, each);
     }
-    write_node_addresses(out, node, port);
+    if (!is_from_public(request)) write_node_addresses(out, node, request.port);
   });
 }
 

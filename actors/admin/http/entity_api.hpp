@@ -63,7 +63,8 @@ void stream_entity(const node_context& node, const std::string& service,
 /// Returns the JSON for GET /api/v1/services: each service with its replication pattern, its public
 /// requests and its entity types, and the address of `port` on each node.
 std::string describe_services(const node_context& node, const std::vector<service>& services,
-                              const std::vector<service_config>& configs, http_port port);
+                              const std::vector<service_config>& configs,
+                              const http_request& request);
 
 /// Responds with a page of a service's dead letters, a message::DeadLetterList.
 void list_dead_letters(const routed_request& call);

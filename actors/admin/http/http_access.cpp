@@ -37,6 +37,13 @@ audit_record::outcome audit_outcome_of_status(int status) {
 }  // namespace
 
 std::optional<http_response> http_access::identify_caller(const http_request& request) {
+  if (request.end_user) {
+    caller_ = *request.end_user;
+    is_impersonating_ = true;
+    if (!has_expired()) return std::nullopt;
+    return http_failure(403, "rejected", "forbidden", "the login has expired", "expired");
+  }
+
   const auto name = request.headers.find(caller_header);
   const auto groups = request.headers.find(groups_header);
   const auto absent = request.headers.end();
@@ -60,6 +67,13 @@ std::optional<http_response> http_access::identify_caller(const http_request& re
   caller_ = std::move(named);
   is_impersonating_ = true;
   return std::nullopt;
+}
+
+bool http_access::has_expired() const {
+  if (!caller_.expires_at) return false;
+  const auto since_epoch = caller_.expires_at->time_since_epoch();
+  return std::chrono::floor<std::chrono::milliseconds>(since_epoch).count() <=
+         node_->ports.clock->wall_ms();
 }
 
 std::shared_ptr<const user> http_access::rights() const {
@@ -114,7 +128,9 @@ http_response http_access::refuse(std::string_view needed) const {
       "the request needs " + std::string{needed} +
           (is_anonymous ? "; log in"
                         : "; check the rights of " + client_.user + " with `users list`"));
-  if (is_anonymous) response.headers = login_challenge();
+  if (is_anonymous)
+    response.headers =
+        login_challenge(port_ == http_port::application && node_->access.authenticate);
   return response;
 }
 

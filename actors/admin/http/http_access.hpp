@@ -1,7 +1,7 @@
 #pragma once
 /// Authorizes the requests of the HTTP API. The HTTP server has already authenticated the client.
 ///
-/// Impersonation changes only the caller that an entity's handler sees. The role and the prefixes
+/// Impersonation changes only the caller that a handler sees. The role and the prefixes
 /// are always those of the authenticated user.
 
 #include <understudy/options.hpp>
@@ -27,7 +27,8 @@ class http_access {
         client_(request.client),
         peer_(request.peer),
         port_(request.port),
-        is_program_(request.is_from_program) {}
+        is_program_(request.is_from_program || request.end_user),
+        is_public_(is_from_public(request)) {}
 
   /// Determines caller() from the user and the headers of `request`.
   /// @returns the refusal if the headers are invalid or the user may not impersonate.
@@ -37,9 +38,13 @@ class http_access {
   /// Returns true if the request names an end user.
   bool is_impersonating() const { return is_impersonating_; }
 
-  /// Returns true if the embedding program has passed the request on. The program needs no login,
-  /// has the role `write`, and may name any end user.
+  /// Returns true if the program vouches for the request: it has passed the request to serve(), or
+  /// app::authenticate has named its end user. The program has the role `write`.
   bool is_program() const { return is_program_; }
+  /// See is_from_public().
+  bool is_public() const { return is_public_; }
+  /// Returns true once the login of the end user has ended.
+  bool has_expired() const;
 
   /// Returns true if the client has the role `needed` for all keys.
   bool allows(user_role needed) const { return rights()->allows(needed); }
@@ -85,6 +90,7 @@ class http_access {
   std::string peer_;
   http_port port_;
   bool is_program_;
+  bool is_public_;
   principal caller_;
   bool is_impersonating_ = false;
 };

@@ -85,7 +85,7 @@ http_response no_route_response(const std::vector<route>& routes, const http_req
     if (stem.size() > api.size() && (row.path + '/').starts_with(stem))
       similar.insert(fmt::format("{} {}", row.method, row.path));
   }
-  if (is_at_other_port)
+  if (is_at_other_port && !is_from_public(request))
     return http_error(404, fmt::format("this path is served only at the address `{}` of [[node]]",
                                        request.port == http_port::admin ? "http" : "admin"));
   return http_error(404, similar.empty() ? "no such path"
@@ -205,10 +205,7 @@ std::optional<http_response> admit(const route& row, routed_request& call) {
 
   // Find out for whom the client acts, and whether it may use this row.
   if (auto refusal = access.identify_caller(request)) return refusal;
-  if (access.is_impersonating() && !row.has(route::end_users))
-    return http_error(
-        400,
-        "only a request to an entity has a caller; omit Understudy-Caller, --as or on_behalf_of");
+  if (access.is_impersonating() && !row.has(route::end_users)) return no_caller_response();
   if (auto refusal = check_role_of_route(row, call)) return refusal;
 
   // The audit starts before the input is checked, so that it also records invalid attempts.

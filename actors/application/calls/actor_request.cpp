@@ -1,6 +1,7 @@
 #include "actors/application/calls/actor_request.hpp"
 
 #include "runtime/caf/post.hpp"
+#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <exception>
@@ -20,7 +21,7 @@ constexpr const char* failed_actor_text =
 actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
                              time_point deadline, std::uint64_t type,
                              std::shared_ptr<capnp::MessageBuilder> body, std::uint32_t user,
-                             sender_id sender)
+                             sender_id sender, const std::optional<principal>& caller)
     : proxy_(std::move(proxy)),
       attempt_(attempt),
       deadline_(deadline),
@@ -28,7 +29,9 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
       user_(user),
       sender_(sender),
       body_{body->getRoot<capnp::AnyPointer>().asReader(), std::move(body)},
-      arrived_at_(now) {}
+      arrived_at_(now) {
+  if (caller) caller_ = std::make_shared<const principal>(principal{caller->name, caller->groups});
+}
 
 actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
                              time_point deadline, frame received)
@@ -42,6 +45,8 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
   type_ = request.getType();
   user_ = request.getUser();
   sender_ = sender_id{request.getSender()};
+  if (request.hasCaller())
+    caller_ = std::make_shared<const principal>(entities::read_caller(request.getCaller()));
   body_ = {request.getBody(), std::move(opened)};
 }
 

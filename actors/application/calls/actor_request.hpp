@@ -54,7 +54,7 @@ class actor_request final : public detail::running_request {
   /// Creates the request of a caller on this node.
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
                 std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body, std::uint32_t user,
-                sender_id sender);
+                sender_id sender, const std::optional<principal>& caller);
   /// Creates the request in the ActorRequest frame `received`.
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
                 frame received);
@@ -65,6 +65,7 @@ class actor_request final : public detail::running_request {
   /// Returns the request_flow::user of an outside client, or 0 for an actor.
   std::uint32_t user() const { return user_; }
   sender_id sender() const { return sender_; }
+  const shared_principal& caller() const { return caller_; }
   /// Returns the size of the received frame, or 0 for a local call, which outgoing_calls counts.
   std::size_t frame_bytes() const { return frame_bytes_; }
   /// Returns the time at which the caller stops waiting.
@@ -107,6 +108,7 @@ class actor_request final : public detail::running_request {
   std::uint64_t type_;
   std::uint32_t user_;
   sender_id sender_;
+  shared_principal caller_;
   std::size_t frame_bytes_ = 0;
   request_body body_;
   std::function<void()> on_end_;

@@ -27,6 +27,7 @@
 #include "actors/replication/replica/requests/transfer_time.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "runtime/core/calls/actor_options.hpp"
+#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
@@ -199,7 +200,8 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
       attempt_id{node().id, start_, waiting.slot, last_number_, waiting.request.order,
                  waiting.previous_attempt()},
       now, std::min(deadline_of(waiting), waiting.cancelled_at), waiting.request.type,
-      waiting.request.body, waiting.request.flow.user, waiting.request.flow.sender);
+      waiting.request.body, waiting.request.flow.user, waiting.request.flow.sender,
+      waiting.request.options.on_behalf_of);
   if (request->user() != 0) waiting.sent->local = request;
   post(node().registry->find(waiting.to.key), actor_delivery{std::move(request)});
 }
@@ -225,6 +227,8 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     out.setIsForAnyNode(pending.spread.has_value());
     out.setActor(pending.to.name);
     out.setType(pending.request.type);
+    if (const auto& caller = pending.request.options.on_behalf_of)
+      entities::write_caller(out.initCaller(), *caller);
     if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
   };
   auto head = proxy_envelope(node());
@@ -308,6 +312,7 @@ void outgoing_calls::on_answer(const attempt_id& attempt, attempt_outcome&& outc
   auto& pending = slots_[attempt.slot];
   if (!pending || !pending->sent || pending->sent->number != attempt.number) return;
   if (!outcome) return on_undelivered(*pending);
+  outcome->is_passed_on = source == answer_source::callee;
   if (pending->spread) return on_spread_answer(*pending, std::move(*outcome), source);
   finish(*pending, std::move(*outcome));
 }

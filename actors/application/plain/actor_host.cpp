@@ -288,7 +288,7 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
 
   // Run the handler. A crash or a stall counts against this request.
   const handler_scope blamed{node().ports, work};
-  const request_scope on_behalf{request};
+  const request_scope on_behalf{request, request->caller()};
   const auto invoke = [&](capnp::MessageBuilder& reply) {
     invocation run{/*key=*/{}, /*now_ms=*/0, body.first, reply};
     run.actor = object_.get();

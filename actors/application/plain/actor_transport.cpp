@@ -102,13 +102,19 @@ void check_service_name(const node_context& node, const std::string& name) {
 }
 
 /// Removes the end user from `options`, and returns that user. Requests with different options
-/// cannot share a batch, so the user travels in each request's Invoke instead.
+/// cannot share a batch, so the user travels in each request instead.
 /// Throws `rejected` if the end user is invalid.
 principal take_caller(submit_options& options) {
   if (options.on_behalf_of)
     if (const auto valid = validate_principal(*options.on_behalf_of); !valid)
       throw rejected{valid.error().text};
   return std::exchange(options.on_behalf_of, std::nullopt).value_or(principal{});
+}
+
+/// Lets an actor pass on its caller() even for a visitor. Outside an actor, an end user without a
+/// name is an error, because it more likely comes from a failed login.
+void omit_anonymous_caller(submit_options& options) {
+  if (options.on_behalf_of && options.on_behalf_of->is_anonymous()) options.on_behalf_of.reset();
 }
 
 /// Returns against whom a crash in the receiver of a call counts: the call's end user, or else the
@@ -226,6 +232,7 @@ actor_transport::actor_transport(node_actor& host, bool keeps_order)
 actor_transport::~actor_transport() = default;
 
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
+  omit_anonymous_caller(request.options);
   auto state = std::make_shared<detail::call_state>();
   // The callback continues the current request, so that a crash in it counts against that request.
   outcome_handler callback = continue_current_work(
@@ -300,16 +307,13 @@ std::uint64_t actor_transport::sequence_of(const detail::call_request& request) 
 void actor_transport::route(detail::call_request& request, outcome_handler& callback,
                             const ticket& room) {
   const auto type = request.type_id;
-  if (request.options.on_behalf_of &&
-      (request.to.receiver_class == nullptr ||
-       locate_receiver(host_.node(), request.to).service == nullptr))
-    throw rejected{"only a request to an entity has a caller; omit on_behalf_of"};
   const auto timeout = request.options.timeout;
   detail::check_timeout(timeout);
   const auto sender = sender_of_call(request.options);
 
   // A record-level request goes to the gateway of its service as it is.
   if (request.to.receiver_class == nullptr) {
+    if (request.options.on_behalf_of) throw rejected{detail::no_caller_text};
     check_service_name(host_.node(), request.to.key);
     execute_request call{type, request.body, std::move(callback), request.options, type};
     call.flow.sender = sender;
@@ -322,18 +326,22 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
   const auto to = locate_receiver(host_.node(), request.to);
   if (to.service == nullptr) {
     detail::check_actor_options(request.options);
+    std::optional<principal> caller;
+    if (request.options.on_behalf_of) caller = take_caller(request.options);
+    if (caller && to.info->is_caf_actor) throw rejected{detail::no_caller_text};
     keep_until_outcome(room, callback);
     if (request.to.key.empty() && !to.info->is_singleton) request.to.key = detail::any_node;
-    execute_request call{
-        .type = type,
-        .body = std::move(request.body),
-        .callback = post_outcome_to(host_, std::move(callback)),
-        .options = {.timeout = timeout, .traceparent = std::move(request.options.traceparent)},
-        .counted_as = type,
-        .flow = {.sender = sender},
-        .node = std::move(request.to.key),
-        .order = order_,
-        .port = port_ ? port_->id : 0};
+    execute_request call{.type = type,
+                         .body = std::move(request.body),
+                         .callback = post_outcome_to(host_, std::move(callback)),
+                         .options = {.on_behalf_of = std::move(caller),
+                                     .timeout = timeout,
+                                     .traceparent = std::move(request.options.traceparent)},
+                         .counted_as = type,
+                         .flow = {.sender = sender},
+                         .node = std::move(request.to.key),
+                         .order = order_,
+                         .port = port_ ? port_->id : 0};
     if (const auto proxy = host_.node().registry->find(actor_proxy_key()))
       return start_actor_call(proxy, to.info->name, std::move(call));
     return gateways_->submit(to.info->name, std::move(call));  // Waits for the proxy's start.
@@ -359,6 +367,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
 }
 
 void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
+  omit_anonymous_caller(watch->read.options);
   watch->notify = continue_current_work(host_.node(), std::move(watch->notify));
   subscribe(watch->read, std::make_shared<actor_subscription>(host_, watch, watches_));
 }

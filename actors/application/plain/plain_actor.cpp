@@ -61,6 +61,12 @@ const node_info& actor::node() const {
   return scope("node()").node();
 }
 
+principal actor::caller() const {
+  scope("caller()");
+  const auto* current = detail::request_scope::innermost;
+  return current != nullptr && current->caller ? *current->caller : principal{};
+}
+
 time_point actor::now() const {
   return scope("now()").node().ports.clock->now();
 }

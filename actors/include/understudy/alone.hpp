@@ -126,7 +126,7 @@ class alone<T, detail::receiver_kind::actor> {
 
   /// Runs the handler for a `Request`, which `fill(Request::Builder)` writes.
   /// @param fill see caller::call().
-  /// @param options only the timeout applies.
+  /// @param options only `timeout` and `on_behalf_of` apply.
   /// @returns the call, which is complete unless the handler replies later, or a watch or read of
   ///   start() has no result yet.
   template <class Request, class Fill = detail::no_fill>
@@ -136,8 +136,14 @@ class alone<T, detail::receiver_kind::actor> {
                   "the actor does not list this request in `requests`");
     auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
     detail::fill_root<Request>(*body, fill);
-    return call_result<detail::reply_of<T, Request>>{
-        harness_.call(capnp::typeId<Request>(), body, options.timeout)};
+    return call_result<detail::reply_of<T, Request>>{harness_.call(
+        capnp::typeId<Request>(), body, options.timeout, options.on_behalf_of.value_or(caller_))};
+  }
+  /// Makes all further calls come from the caller `name` in `groups`, as in
+  /// `as("ann").call<Compose>()`.
+  alone& as(std::string name, std::vector<std::string> groups = {}) {
+    caller_ = {std::move(name), std::move(groups)};
+    return *this;
   }
   /// Passes `bytes` to the actor of a connection, in one piece if they are at most 512.
   void send(std::string_view bytes) {
@@ -182,6 +188,7 @@ class alone<T, detail::receiver_kind::actor> {
  private:
   std::shared_ptr<T> object_;
   detail::actor_harness harness_;
+  principal caller_;
 };
 
 }  // namespace understudy

@@ -8,6 +8,7 @@
 ///
 /// Link with `understudy::app`.
 
+#include <understudy/authenticate.hpp>
 #include <understudy/commit_hook.hpp>
 #include <understudy/config.hpp>
 #include <understudy/connection.hpp>
@@ -46,11 +47,12 @@ struct app {
   /// The plain actors, from on_each_node(), on_one_node() and on_each_connection().
   std::vector<app_actor> actors = {};
   /// The files that each node serves at its `http` address to clients with the role `read`, keyed
-  /// by path, such as "/shop" or "/shop/logo.png". The segments of a path consist of letters,
-  /// digits,
-  /// '-', '_' and '.', and do not start with '.'. The program refuses to start if a path is
+  /// by path, such as "/", "/shop" or "/shop/logo.png". The segments of a path consist of letters,
+  /// digits, '-', '_' and '.', and do not start with '.'. The program refuses to start if a path is
   /// invalid, or if its first segment is `api`, `healthz`, `readyz` or `metrics`.
   std::map<std::string, page> pages = {};
+  /// Identifies the end user of each request at `http`. See `<understudy/authenticate.hpp>`.
+  authenticate_hook authenticate = {};
   /// The names of additional top-level tables that the configuration file may contain.
   std::vector<std::string> config_tables = {};
   /// Reads the tables of `config_tables`, after the framework has parsed the rest of the file. The

@@ -212,7 +212,7 @@ class [[nodiscard(
 /// threads. Coroutines, timers, calls, watches and jobs end with the actor, or have their results
 /// dropped. The object is destroyed once its running jobs have returned. docs/write/actors.md is
 /// the guide.
-class actor : public caller {
+class actor : public understudy::caller {
  public:
   /// The request types that the actor handles. Clients outside the cluster can send these types
   /// too, over HTTP, with either placement.
@@ -256,6 +256,11 @@ class actor : public caller {
     scope("start_context()");
     return start_context_;
   }
+  /// Returns who has sent the request that this code serves: in its handler, also after a
+  /// `co_await`, and in the callbacks of the calls, jobs and timers that the handler starts. The
+  /// name is empty for a visitor, for the program itself, and outside any request. A call acts for
+  /// this caller only with the option `{.on_behalf_of = caller()}`.
+  principal caller() const;
   /// Returns the time of the node's monotonic clock, which is virtual in a simulation.
   time_point now() const;
   /// Runs `f()` in this actor after `delay`. The timer is not durable, and ends with the actor.

@@ -9,6 +9,10 @@ namespace understudy::detail {
 /// Takes the place of a node's name in a call to any instance of an actor. No node has this name.
 inline constexpr std::string_view any_node = "any";
 
+/// The reason why any other request is refused if it names an end user.
+inline constexpr const char* no_caller_text =
+    "only a request to an entity or a plain actor has a caller; omit on_behalf_of";
+
 /// Returns the name of a setting in `options` that needs a replicated state, or null. If such a
 /// setting were ignored, a retry with an idempotency key would run the handler twice.
 inline const char* find_replication_option(const submit_options& options) {

@@ -6,6 +6,7 @@
 
 #include "runtime/core/calls/outcome.hpp"
 #include "runtime/core/calls/owned_reader.hpp"
+#include "runtime/core/calls/principal.hpp"
 #include "runtime/core/shared_function.hpp"
 
 #include <capnp/any.h>
@@ -63,8 +64,9 @@ class running_request {
 
 /// Sets the request on whose behalf this thread runs, while the object exists.
 struct request_scope {
-  explicit request_scope(std::shared_ptr<running_request> own, bool after_timer = false)
-      : request(std::move(own)), follows_timer(after_timer) {}
+  explicit request_scope(std::shared_ptr<running_request> own, shared_principal own_caller = {},
+                         bool after_timer = false)
+      : request(std::move(own)), caller(std::move(own_caller)), follows_timer(after_timer) {}
   ~request_scope() { innermost = outer; }
   static std::shared_ptr<running_request> current() {
     return innermost ? innermost->request : nullptr;
@@ -72,6 +74,8 @@ struct request_scope {
 
   static inline thread_local const request_scope* innermost = nullptr;
   const std::shared_ptr<running_request> request;
+  /// Outlasts `request`, so that a callback after the reply still acts for the same caller.
+  const shared_principal caller;
   /// A timer often serves later requests too, as one does that saves a batch. Its jobs must
   /// therefore run even if the caller of this request has left.
   const bool follows_timer;
@@ -87,6 +91,7 @@ class request_link {
     request_link link;
     if (const auto* scope = request_scope::innermost) {
       link.request_ = scope->request;
+      link.caller_ = scope->caller;
       link.follows_timer_ = scope->follows_timer;
     }
     return link;
@@ -100,7 +105,7 @@ class request_link {
 
   std::shared_ptr<running_request> lock() const { return request_.lock(); }
   /// Makes this thread run for the request, while the result exists.
-  request_scope enter() const { return request_scope{lock(), follows_timer_}; }
+  request_scope enter() const { return request_scope{lock(), caller_, follows_timer_}; }
   /// Runs `code` for the request. An exception ends the request, and goes on to fail the actor.
   void run(kj::FunctionParam<void()> code) const;
   /// Like run(), but an expected failure ends only the request. After a reply, nobody would learn
@@ -109,6 +114,7 @@ class request_link {
 
  private:
   std::weak_ptr<running_request> request_;
+  shared_principal caller_;
   bool follows_timer_ = false;
 };
 

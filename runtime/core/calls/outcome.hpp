@@ -94,6 +94,8 @@ struct call_outcome {
   std::uint64_t etag = 0;                          ///< See outcome::etag.
   std::string id = {};                             ///< If accepted: the id of the open request.
   std::string code = {};                           ///< See rejected::code().
+  /// True if a plain actor has failed with the outcome of a call that it has made.
+  bool is_passed_on = false;
 
   /// Returns the outcome of a call whose request `id` is still open.
   static call_outcome accepted(std::string id) {

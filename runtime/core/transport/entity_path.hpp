@@ -27,6 +27,13 @@ inline status name_caller(http_request& request, const principal& caller) {
   return done{};
 }
 
+/// Returns the refusal of a request that has `header`, one of the two above, although the program
+/// identifies the end users itself.
+inline http_response caller_header_refusal(const std::string& header) {
+  return http_failure(403, "rejected", "notPermitted",
+                      "the server determines the caller; omit the header " + header);
+}
+
 /// Returns the POST request that sends `request_name` with `body` to an entity. If
 /// `request_name` is empty, returns the GET request that reads the entity.
 inline http_request make_entity_request(const std::string& service, const std::string& entity,

@@ -107,6 +107,33 @@ bool is_service_request(const http_request& request) {
   return path.starts_with(prefix) && path.find('/', prefix.size()) != std::string_view::npos;
 }
 
+bool is_for_operators(const http_request& request) {
+  return request.port == http_port::admin && !is_service_request(request);
+}
+
+bool is_from_public(const http_request& request) {
+  return request.is_from_program ||
+         (request.port == http_port::application && request.client.user.empty());
+}
+
+http_response without_cluster_details(http_response response) {
+  if (response.status < 500 || response.has_application_text) return response;
+  capnp::MallocMessageBuilder arena;
+  const auto original = read_json<message::HttpOutcome>(response.body, arena);
+  const std::string outcome = original.getOutcome();
+
+  const char* text = "the service is unavailable; retry later";
+  if (outcome == "unknown")
+    text = "the request may or may not have been executed";
+  else if (response.status == 500)
+    text = "internal error";
+  response.body = outcome.empty() ? http_error(response.status, text).body
+                                  : http_failure(response.status, outcome.c_str(),
+                                                 original.getReason(), text, original.getCode())
+                                        .body;
+  return response;
+}
+
 bool names_media_type(const http_request& request, const char* header, std::string_view type) {
   const auto found = request.headers.find(header);
   if (found == request.headers.end()) return false;
@@ -126,7 +153,8 @@ bool names_media_type(const http_request& request, const char* header, std::stri
   return entry.find_first_not_of("0.", weight + weight_marker.size()) != entry.npos;
 }
 
-http_headers login_challenge() {
+http_headers login_challenge(bool has_own_login) {
+  if (has_own_login) return {{"WWW-Authenticate", "Bearer"}};
   return {{"WWW-Authenticate", "Basic realm=\"understudy\""}};
 }
 

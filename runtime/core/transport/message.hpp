@@ -2,10 +2,12 @@
 /// HTTP requests and responses (RFC 9110, 9112) with complete bodies, and their wire format for
 /// connections that close after one response.
 
+#include "runtime/core/calls/principal.hpp"
 #include "runtime/core/users/user_table.hpp"
 
 #include <cstddef>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -46,6 +48,8 @@ struct http_request {
   /// True if the program that embeds the node has passed the request on. See local_http_server.hpp.
   bool is_from_program = false;
   http_port port = http_port::admin;  ///< Where the request has arrived. The server sets the port.
+  /// The end user whom the program has identified, in app::authenticate or for serve().
+  std::optional<principal> end_user = {};
 };
 
 struct http_response {
@@ -53,6 +57,10 @@ struct http_response {
   std::string body;
   std::string content_type = "application/json";
   http_headers headers = {};  ///< Additional response headers.
+  /// Takes the place of `body` if many responses have the same content, as those of a page do.
+  std::shared_ptr<const std::string> shared_body = {};
+  /// True for an error whose text the application has written. See without_cluster_details().
+  bool has_application_text = false;
 };
 
 /// Returns a response with the body {"error":"TEXT"}.
@@ -68,11 +76,20 @@ bool is_open_to_all(const http_request& request);
 /// Returns true for a call, read or watch below /api/v1/services/SERVICE/. These requests come from
 /// the application's clients, and are authorized by their keys.
 bool is_service_request(const http_request& request);
+/// Returns true for any other request at `admin`. It may use what is reserved for operators.
+bool is_for_operators(const http_request& request);
+/// Returns true if the client must learn nothing about the cluster: it comes through the
+/// application's port or through serve(), and is none of the cluster's users.
+bool is_from_public(const http_request& request);
+/// Replaces the text of a server error, which may name nodes and their addresses. Keeps `outcome`,
+/// `reason`, `code` and the application's own texts.
+http_response without_cluster_details(http_response response);
 /// Returns true if `header`, which is Accept or Content-Type, names the media type `type`, and does
 /// not refuse it with the weight `q=0`.
 bool names_media_type(const http_request& request, const char* header, std::string_view type);
-/// Returns the headers of a response with status 401, which make a browser ask for a login.
-http_headers login_challenge();
+/// Returns the headers of a response with status 401. They make a browser ask for the name and the
+/// secret of a user, unless the application `has_own_login`.
+http_headers login_challenge(bool has_own_login = false);
 
 /// Returns the percent-encoded path and query of `request`.
 std::string encode_target(const http_request& request);

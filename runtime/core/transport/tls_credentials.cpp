@@ -165,6 +165,8 @@ status tls_credentials::trust(const pem_file& authorities) {
   if (!parsed) return parsed.error();
   for (const auto& each : *parsed) {
     X509_STORE_add_cert(SSL_CTX_get_cert_store(context()), each.get());
+    // Without the names of the authorities, a browser would offer any certificate that it has.
+    SSL_CTX_add_client_CA(context(), each.get());
     trusted_hashes_.push_back(certificate_hash(each.get()));
   }
   return done{};

@@ -278,23 +278,28 @@ std::optional<login> user_table::log_in(std::string_view name, std::string_view 
   return std::nullopt;
 }
 
-std::optional<login> user_table::log_in_by_header(std::string_view authorization) const {
+credentials parse_authorization(std::string_view header) {
   // The header has the form "SCHEME VALUE", and the scheme ignores case.
-  const auto scheme = authorization.substr(0, authorization.find(' '));
-  const auto value = authorization.substr(
-      std::min(authorization.find_first_not_of(' ', scheme.size()), authorization.size()));
+  const auto scheme = header.substr(0, header.find(' '));
+  const auto value =
+      header.substr(std::min(header.find_first_not_of(' ', scheme.size()), header.size()));
   const auto is_scheme = [scheme](std::string_view name) {
     return scheme.size() == name.size() &&
            ::strncasecmp(scheme.data(), name.data(), name.size()) == 0;
   };
-  if (is_scheme("Bearer")) return log_in("", value);
-  if (!is_scheme("Basic")) return std::nullopt;
+  if (is_scheme("Bearer")) return {.secret = std::string{value}};
+  if (!is_scheme("Basic")) return {};
 
   // The value encodes "NAME:SECRET".
   const auto decoded = decode_base64(value);
   const auto colon = decoded.find(':');
-  if (colon == decoded.npos) return std::nullopt;
-  return log_in(decoded.substr(0, colon), decoded.substr(colon + 1));
+  if (colon == decoded.npos) return {};
+  return {decoded.substr(0, colon), decoded.substr(colon + 1)};
+}
+
+std::optional<login> user_table::log_in_by_header(std::string_view authorization) const {
+  const auto given = parse_authorization(authorization);
+  return log_in(given.name, given.secret);
 }
 
 const user* user_table::find(const login& client) const {
@@ -351,6 +356,10 @@ std::string generate_secret() {
   if (RAND_bytes(bits.data(), static_cast<int>(bits.size())) != 1)
     throw std::runtime_error{"OpenSSL cannot generate random numbers"};
   return fmt::format("{:02x}", fmt::join(bits, ""));
+}
+
+bool is_generated_secret(std::string_view text) {
+  return is_secret_hash(std::string{secret_hash_prefix}.append(text));
 }
 
 std::string hash_secret(std::string_view secret) {

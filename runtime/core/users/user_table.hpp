@@ -67,6 +67,15 @@ struct login {
   friend bool operator==(const login&, const login&) = default;
 };
 
+/// What a client presents to log in.
+struct credentials {
+  std::string name = {};  ///< Empty for a bearer token.
+  std::string secret = {};
+};
+/// Reads the value of an HTTP Authorization header with the scheme Bearer (RFC 6750) or Basic
+/// (RFC 7617). Returns empty credentials for any other value.
+credentials parse_authorization(std::string_view header);
+
 /// The contents of a users file.
 class user_table {
  public:
@@ -111,8 +120,7 @@ class user_table {
   /// Returns the login of the user who has `secret`, or nullopt. A non-empty `name` must be the
   /// name of that user. Hashes are compared in constant time.
   std::optional<login> log_in(std::string_view name, std::string_view secret) const;
-  /// Like log_in(), for the value of an HTTP Authorization header with the scheme Bearer (RFC 6750)
-  /// or Basic (RFC 7617).
+  /// Like log_in(), for the value of an HTTP Authorization header.
   std::optional<login> log_in_by_header(std::string_view authorization) const;
   /// Returns the rights of `client`. The pointer is valid until the table changes. Returns null if
   /// the client's user, secret or certificate has been removed.
@@ -151,6 +159,8 @@ inline constexpr const char* users_pending_code = "users_pending";
 /// Returns a new secret of 64 hexadecimal digits from OpenSSL's random number generator.
 /// @throws std::runtime_error if the generator fails.
 std::string generate_secret();
+/// Returns true if `text` could be a result of generate_secret().
+bool is_generated_secret(std::string_view text);
 /// Returns "sha256:" followed by the 64 hexadecimal digits of the hash of `secret`.
 std::string hash_secret(std::string_view secret);
 

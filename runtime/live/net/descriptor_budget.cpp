@@ -30,8 +30,6 @@ constexpr std::size_t rocks_files_min = 20;
 constexpr std::size_t rocks_files_max = 512;
 /// The fewest descriptors with which the listeners of one node are useful.
 constexpr std::size_t listener_descriptors_min = 128;
-constexpr std::size_t http_connections_max = 1024;
-constexpr std::size_t http_streams_max = 10'000;
 /// An idle connection of libcurl keeps its socket, and the two ends of its handle's wakeup socket.
 constexpr std::size_t descriptors_per_outgoing_connection = 3;
 constexpr std::size_t idle_outgoing_connections_max = 64;
@@ -39,16 +37,15 @@ constexpr std::size_t idle_outgoing_connections_max = 64;
 /// Divides `spare` descriptors among the listeners of one node.
 descriptor_budget share_among_listeners(std::size_t spare, const descriptor_demand& demand) {
   descriptor_budget budget;
-  // With TLS, as many HTTP connections again may be in the handshake.
-  const std::size_t http_tables = demand.uses_tls ? 2 : 1;
   budget.unauthenticated_links = std::min(unauthenticated_connections::count_max, spare / 8);
-  budget.http_connections = std::min(http_connections_max, spare / 4 / http_tables);
-  spare -= budget.unauthenticated_links + http_tables * budget.http_connections;
+  spare -= budget.unauthenticated_links;
 
-  // The frontends share the rest, apart from a quarter for the streams.
-  budget.http_streams = std::min(http_streams_max, demand.frontends == 0 ? spare : spare / 4);
-  if (demand.frontends > 0)
-    budget.frontend_connections = (spare - budget.http_streams) / demand.frontends;
+  // The frontends share two thirds, because a program that has one is mostly used through it.
+  if (demand.frontends > 0) budget.frontend_connections = spare / 3 * 2 / demand.frontends;
+  spare -= demand.frontends * budget.frontend_connections;
+
+  if (demand.uses_tls) budget.http_handshakes = spare / 4;
+  budget.http_connections = spare - budget.http_handshakes;
   return budget;
 }
 

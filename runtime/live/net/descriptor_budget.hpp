@@ -31,9 +31,8 @@ struct descriptor_demand {
 struct descriptor_budget {
   std::size_t rocks_files = 0;            ///< RocksDB's `max_open_files`, for each partition.
   std::size_t unauthenticated_links = 0;  ///< The connections to `address` before their Hello.
-  /// The HTTP connections. With TLS, the same number of connections may be in the handshake.
-  std::size_t http_connections = 0;
-  std::size_t http_streams = 0;          ///< The streamed HTTP responses.
+  std::size_t http_connections = 0;       ///< Including those that stream a response.
+  std::size_t http_handshakes = 0;  ///< The HTTP connections whose TLS handshake is unfinished.
   std::size_t frontend_connections = 0;  ///< For each frontend, including TLS handshakes.
   /// The idle HTTP connections of effects. They take up to half of the application's share.
   std::size_t idle_outgoing_connections = 0;

@@ -4,7 +4,7 @@
 ///
 /// | code | while it is parked |
 /// |---|---|
-/// | request, key function, merge of replies | The request is rejected. |
+/// | request, key function, merge of replies, authenticate | The request is rejected. |
 /// | message, answer, step | It is set aside, or its channel waits. |
 /// | timer, effect, periodic task | It waits. |
 /// | merge function | The record cannot be read. |

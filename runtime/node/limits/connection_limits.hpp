@@ -53,6 +53,8 @@ class user_shares {
   /// used up, fails with a text for the client that needs no JSON escapes. `share_max` is the
   /// result of user_connections_max().
   result<ticket> acquire(const std::string& name, user_role role, std::size_t share_max = SIZE_MAX);
+  /// Returns the number of occupied slots.
+  std::size_t size() const { return total_; }
 
  private:
   std::size_t capacity_;

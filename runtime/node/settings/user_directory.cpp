@@ -97,4 +97,9 @@ void user_directory::report(denial reason, const char* protocol, const std::stri
                {"user", user.empty() ? "anonymous" : user}});
 }
 
+void user_directory::report_failed_hook(const std::string& peer, const std::string& text) const {
+  if (log_ && may_log_denial())
+    log_->write(severity::error, "authenticate_failed", {{"client", peer}, {"reason", text}});
+}
+
 }  // namespace understudy

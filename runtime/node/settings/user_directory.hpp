@@ -61,6 +61,8 @@ class user_directory {
   /// client has logged in, because a wrong name may be a misplaced secret.
   void report(denial reason, const char* protocol, const std::string& peer,
               const std::string& user = {}) const;
+  /// Logs that app::authenticate has thrown an exception with `text`, within the same limit.
+  void report_failed_hook(const std::string& peer, const std::string& text) const;
 
  private:
   /// The caller must hold the mutex.

@@ -202,8 +202,8 @@ TEST(DescriptorBudget, NeverPromisesMoreThanTheLimit) {
           descriptor_demand{1, 5, 128, 0, 0, true}}) {
       auto budget = plan_descriptors(limit, demand);
       if (!budget) continue;
-      const auto per_node = budget->unauthenticated_links + budget->http_streams +
-                            budget->http_connections * (demand.uses_tls ? 2 : 1) +
+      const auto per_node = budget->unauthenticated_links + budget->http_handshakes +
+                            budget->http_connections +
                             budget->frontend_connections * demand.frontends +
                             budget->rocks_files * demand.rocks_partitions + 4 * demand.partitions;
       EXPECT_LT(demand.process_nodes * (per_node + 64), limit);

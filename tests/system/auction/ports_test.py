@@ -55,13 +55,15 @@ class Scripts(unittest.TestCase):
 
 class Ports(unittest.TestCase):
     def test_each_port_lists_its_kind_also_for_further_processes_and_joiners(self):
-        with Cluster(PROGRAM, SETTINGS, "a", joiners="b", http_port=True, ports_per_address=2) as cluster:
+        with Cluster(PROGRAM, 'users = "users.toml"\nanonymous = "operate"\n' + SETTINGS, "a", joiners="b", http_port=True,
+                     ports_per_address=2) as cluster:
+            secret = cluster.run(*"users add ann --role operate --file users.toml".split(), check=True).split()[-1]
             cluster.start("a")
             cluster.wait_until_ready()
             cluster.start("b", "--processes=2")
             for ports in (cluster.http_ports, cluster.ports):
                 expected = {f"127.0.0.1:{port}" for port in (ports["a"], ports["b"], ports["b"] + 1)}
-                listed = lambda: (request(ports["b"] + 1, "GET", "/api/v1/services")[1] or {}).get("nodes", [])
+                listed = lambda: (request(ports["b"] + 1, "GET", "/api/v1/services", None, {"Authorization": "Bearer " + secret})[1] or {}).get("nodes", [])
                 cluster.wait_until("all addresses", lambda: {each["admin"] for each in listed()} == expected)
 
     def test_a_program_with_pages_asks_for_the_port(self):

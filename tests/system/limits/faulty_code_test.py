@@ -19,7 +19,7 @@ import unittest
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
-from cluster import PATIENCE_S, Cluster, free_port, wait_for
+from cluster import PATIENCE_S, Cluster, free_port, request, wait_for
 
 PROGRAM = sys.argv.pop(1)
 KINDS = [line.split("|") for line in subprocess.check_output([PROGRAM, "code-kinds"], text=True).splitlines()]
@@ -33,7 +33,7 @@ class FaultyCluster(Cluster):
         nodes, replication = ("ab", "leader-leader") if self.trigger == "conflict" else ("a", "leader-follower")
         self.visitor_port = free_port()
         super().__init__(PROGRAM, f'[service.buggy]\npartitions = 2\nreplication = "{replication}"\n', nodes,
-                         node_settings={"a": f'visitor = "127.0.0.1:{self.visitor_port}"'})
+                         node_settings={"a": f'visitor = "127.0.0.1:{self.visitor_port}"'}, http_port=True)
 
     def environment(self, has_bug):
         return {**os.environ, "FAULTY_CODE": self.kind, **({"FAULTY_BUG": "1"} if has_bug else {})}
@@ -42,6 +42,8 @@ class FaultyCluster(Cluster):
         self.start(nodes, env=self.environment(has_bug))
 
     def send(self, node):
+        if self.receiver == "login":
+            return request(self.http_ports[node], "GET", "/api/v1/services", None, {"Authorization": "Bearer item0"})
         entity = f"buggy/{self.receiver}/item0/Trigger"
         path = {"gadget": entity, "procedure": entity, "EditDraft": "buggy/EditDraft", "CountDrafts": "buggy/CountDrafts"}
         return self.request(node, "POST", "/api/v1/services/" + path.get(self.receiver, f"{self.receiver}/Trigger"),

@@ -8,7 +8,7 @@
 // time. An exchange is *abandoned* once its client has gone.
 //
 // The file has the http_mailbox, which carries work between the threads, then the handler's side,
-// the account of unsent output, and the driver.
+// the buffer_account, and the driver.
 
 #include "runtime/live/net/http/http_exchange.hpp"
 
@@ -223,7 +223,7 @@ void http_reply::run(const std::function<void()>& item) const {
   }
 }
 
-void unsent_output_account::set(holder& client, std::size_t bytes) {
+void buffer_account::set(holder& client, std::size_t bytes) {
   const std::lock_guard lock{mutex_};
   const auto limit = limit_(memory_);
   // One response or event of any size fits, because the handler has already allocated the memory.
@@ -243,7 +243,7 @@ void unsent_output_account::set(holder& client, std::size_t bytes) {
   }
 }
 
-void unsent_output_account::record(holder& client, std::size_t bytes) {
+void buffer_account::record(holder& client, std::size_t bytes) {
   memory_.set(memory_.bytes() - client.bytes + bytes);
   client.bytes = bytes;
   if (bytes > 0)
@@ -252,9 +252,8 @@ void unsent_output_account::record(holder& client, std::size_t bytes) {
     holders_.erase(&client);
 }
 
-exchange_driver::exchange_driver(exchange_transport& transport, unsent_output_account& outputs,
-                                 unsent_output_account::holder& client,
-                                 std::shared_ptr<const void> ticket)
+exchange_driver::exchange_driver(exchange_transport& transport, buffer_account& outputs,
+                                 buffer_account::holder& client, std::shared_ptr<const void> ticket)
     : transport_(transport), outputs_(outputs), client_(client) {
   exchange_->ticket = std::move(ticket);
 }
@@ -318,7 +317,7 @@ void exchange_driver::await_response(time_point now, bool has_input_ended) {
       exchange_->state = phase::responded;
     } else if (exchange_->is_long_poll) {
       exchange_->is_long_poll = false;
-      const auto refusal = transport_.admit_long_lived(/*is_stream=*/false);
+      const auto refusal = transport_.admit_long_lived();
       if (refusal) exchange_->state = phase::responded;
     }
   }
@@ -336,7 +335,7 @@ void exchange_driver::await_response(time_point now, bool has_input_ended) {
   auto& response = exchange_->response;
   if (state == phase::responded)
     transport_.send_response(response ? std::move(*response) : http_error(500, "internal error"));
-  else if (auto refusal = transport_.admit_long_lived(/*is_stream=*/true))
+  else if (auto refusal = transport_.admit_long_lived())
     transport_.send_response(std::move(*refusal));
   else if (transport_.start_stream(std::move(*response)))
     stage_ = stage::streaming;

@@ -97,7 +97,7 @@ class exchange_transport {
   /// Arranges a call of exchange_driver::advance(), after this function has returned.
   virtual void wake() = 0;
   /// Makes room for a stream, or for a long poll. Returns the response if there is no room.
-  virtual std::optional<http_response> admit_long_lived(bool is_stream) = 0;
+  virtual std::optional<http_response> admit_long_lived() = 0;
   virtual void send_response(http_response response) = 0;
   /// Sends the head of a stream. Returns false if the client wants only the head.
   virtual bool start_stream(http_response head) = 0;
@@ -110,8 +110,9 @@ class exchange_transport {
   ~exchange_transport() = default;
 };
 
-/// Bounds the memory of the output that a server's clients have not taken. Thread-safe.
-class unsent_output_account {
+/// Bounds the memory of one kind of buffer that a server holds for its clients, such as the output
+/// that they have not taken. Thread-safe.
+class buffer_account {
  public:
   /// One client.
   struct holder {
@@ -123,9 +124,9 @@ class unsent_output_account {
   };
   using limit_function = std::function<std::size_t(const memory_claim&)>;
 
-  /// `content` names the output in the log. `node` may be null.
-  unsent_output_account(const node_context* node, memory_use use, limit_function limit,
-                        const char* content)
+  /// `content` names the buffers in the log. `node` may be null.
+  buffer_account(const node_context* node, memory_use use, limit_function limit,
+                 const char* content)
       : node_(node), limit_(std::move(limit)), content_(content), memory_(node, use) {}
 
   /// Records that `client` holds `bytes`, and evicts the largest holders beyond the limit. A holder
@@ -148,8 +149,8 @@ class exchange_driver {
  public:
   /// The first three arguments must outlive the driver. `ticket` lives until both the driver and
   /// the handler have dropped the request.
-  exchange_driver(exchange_transport& transport, unsent_output_account& outputs,
-                  unsent_output_account::holder& client, std::shared_ptr<const void> ticket = {});
+  exchange_driver(exchange_transport& transport, buffer_account& outputs,
+                  buffer_account::holder& client, std::shared_ptr<const void> ticket = {});
   ~exchange_driver();
 
   /// Calls the handler. Call advance() next.
@@ -180,8 +181,8 @@ class exchange_driver {
   void end();
 
   exchange_transport& transport_;
-  unsent_output_account& outputs_;
-  unsent_output_account::holder& client_;
+  buffer_account& outputs_;
+  buffer_account::holder& client_;
   const std::shared_ptr<http_exchange> exchange_ = std::make_shared<http_exchange>();
   stage stage_ = stage::waiting;
   time_point abandon_at_ = time_point::max();  ///< Applies once the client's input has ended.

@@ -20,6 +20,7 @@
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/http_connection_table.hpp"
 #include "runtime/live/net/http/http_exchange.hpp"
+#include "runtime/live/net/http/http_login.hpp"
 #include "runtime/live/net/http/origin_check.hpp"
 #include "runtime/live/net/http/request_parser.hpp"
 #include "runtime/live/net/memory_trim.hpp"
@@ -53,17 +54,15 @@ struct http_shared_state {
   std::atomic<bool> stopping{false};
   node_ptr node;  ///< May be null.
   std::optional<http_connection_table> table;
-  std::optional<unsent_output_account> outputs;
+  std::optional<buffer_account> heads;  ///< The heads that have not arrived in one piece.
+  std::optional<buffer_account> outputs;
 
-  /// Returns the kind of the port at which `client` has connected.
-  http_port port_of(const owned_socket& client) const {
-    const bool is_admin = admin_port != 0 && bound_port(client) == admin_port;
+  /// Returns the kind of the port of a listener, or of a client's connection.
+  http_port port_of(const owned_socket& socket) const {
+    const bool is_admin = admin_port != 0 && bound_port(socket) == admin_port;
     return is_admin ? http_port::admin : http_port::application;
   }
-  /// Returns the node's users, or null if clients need no login.
-  const user_directory* users() const {
-    return node && node->access.users->current() ? node->access.users.get() : nullptr;
-  }
+  bool has_users() const { return node && node->access.users->current(); }
   /// Checks that the Host header of `request` names this server.
   status check_name(const http_request& request) const {
     if (uses_tls() || is_open_to_all(request)) return done{};
@@ -158,13 +157,17 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
     alarm_ = delay.then([this] { ring(); }).eagerlyEvaluate(nullptr);
   }
 
-  /// Queues `bytes` for the client, and sends as much as one piece at once.
-  void send(std::string bytes) {
+  /// Queues `bytes` for the client, and sends as much as one piece at once. If `shared` is not
+  /// null, it follows without being copied as a whole, and nothing more may be queued until it has
+  /// been sent.
+  void send(std::string bytes, std::shared_ptr<const std::string> shared = nullptr) {
     output_ = output_.empty() ? std::move(bytes) : std::move(output_) + bytes;
+    shared_output_ = std::move(shared);
     flush();
   }
   /// Returns the size of the buffers for output, which are freed once everything is sent.
   std::size_t unsent_bytes() const { return output_.size() + piece_.size(); }
+  bool has_unsent_output() const { return unsent_bytes() > 0 || shared_output_; }
   /// Ends the output, which must have been sent. TLS's last record leaves only if there is room.
   void shut_down() {
     if (tls_) {
@@ -222,7 +225,7 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
     if (input.empty()) std::string{}.swap(input);
 
     // The events are edge-triggered, so none comes for the work that this turn has left.
-    const bool can_send = is_writable_ && unsent_bytes() > 0;
+    const bool can_send = is_writable_ && has_unsent_output();
     if (can_receive() || can_send) wake();
 
     // Drop a client that does not take the current piece in time.
@@ -259,23 +262,28 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
       has_input_ended = true;
   }
 
-  /// Moves the next piece of `output_` to `piece_`, and frees `output_` after its last piece.
+  /// Moves the next piece of the output to `piece_`, and frees a buffer after its last piece.
   void take_next_piece() {
-    const auto next = std::string_view{output_}.substr(output_taken_, piece_bytes_max);
+    const bool is_shared = output_.empty();
+    const std::string_view source = is_shared ? *shared_output_ : output_;
+    const auto next = source.substr(output_taken_, piece_bytes_max);
     if (tls_)
       tls_->seal(next, piece_);
     else
       piece_ = next;
     output_taken_ += next.size();
-    if (output_taken_ == output_.size()) {
+    if (output_taken_ < source.size()) return;
+
+    output_taken_ = 0;
+    if (is_shared)
+      shared_output_.reset();
+    else
       std::string{}.swap(output_);
-      output_taken_ = 0;
-    }
   }
 
   /// Sends the next piece of the output, as far as the socket accepts it.
   void flush() {
-    if (piece_.empty() && !output_.empty()) take_next_piece();
+    if (piece_.empty() && has_unsent_output()) take_next_piece();
 
     // After a TLS error, send only what the piece holds, such as the alert.
     if (tls_ && tls_->state() == tls_state::failed) {
@@ -320,7 +328,8 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
   const std::shared_ptr<kj::PromiseFulfillerPair<void>> closed_ =
       std::make_shared<kj::PromiseFulfillerPair<void>>(kj::newPromiseAndFulfiller<void>());
   std::string output_;
-  std::size_t output_taken_ = 0;  ///< The bytes of `output_` that have gone to `piece_`.
+  std::shared_ptr<const std::string> shared_output_;  ///< Follows `output_`.
+  std::size_t output_taken_ = 0;  ///< The bytes of the current buffer that have gone to `piece_`.
   std::string piece_;             ///< The next bytes for the socket, encrypted if TLS is used.
   std::optional<time_point> piece_due_at_;  ///< Set while the client has yet to take `piece_`.
   bool is_readable_ = true;                 ///< False while a read would find nothing.
@@ -332,79 +341,49 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
   kj::TaskSet tasks_{*this};
 };
 
-/// Returns the login from the Authorization header, which takes precedence over a certificate.
-/// Returns nullopt if the header is invalid.
-std::optional<login> login_of(const user_table& table, const http_request& request) {
-  const auto header = request.headers.find("Authorization");
-  return header == request.headers.end() ? request.client : table.log_in_by_header(header->second);
+/// Returns true if the new connection `socket` has spent `grace` in the kernel's backlog, and still
+/// has not sent the head of a request.
+bool has_stalled_in_backlog(int socket, duration grace) {
+  // The server has sent nothing since the handshake, so this time is the age of the connection.
+  tcp_info about{};
+  socklen_t size = sizeof about;
+  (void)::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &about, &size);
+  if (std::chrono::milliseconds{about.tcpi_last_data_sent} < grace) return false;
+
+  std::array<char, 16u << 10> input;
+  const auto received = ::recv(socket, input.data(), input.size(), MSG_PEEK | MSG_DONTWAIT);
+  const std::string_view head{input.data(), received > 0 ? static_cast<std::size_t>(received) : 0};
+  return head.find("\r\n\r\n") == std::string_view::npos;
 }
 
-/// Removes the credentials that a browser may have added by itself.
-///
-/// A browser adds a cached password and a client certificate to the requests of any page. A page of
-/// another origin could thereby act as the user, so it counts only with its own bearer token.
-void drop_ambient_login(http_request& request) {
-  request.client = {};
-  constexpr std::string_view bearer = "Bearer ";
-  const auto header = request.headers.find("Authorization");
-  if (header == request.headers.end()) return;
-  if (!equals_ignoring_case(header->second.substr(0, bearer.size()), bearer))
-    request.headers.erase(header);
-}
-
-/// Sets `request.client`. Returns the response if the credentials are invalid, or if the client
-/// must log in.
-std::optional<http_response> authenticate(const node_context& node, http_request& request) {
-  const auto& users = *node.access.users;
-  const auto table = users.current();
-  const auto client = login_of(*table, request);
-  const auto* rights = client ? table->find(*client) : nullptr;
-  if (rights != nullptr && rights->role != user_role::none) {
-    request.client = *client;
-    return std::nullopt;
-  }
-
-  // The login may be valid once the node has received the cluster's users, so allow a retry.
-  if (table->is_pending())
-    return http_failure(503, "rejected", "stopping", std::string{users_pending_text},
-                        users_pending_code);
-
-  // A client with an entry but no role must log in. Without an entry, its credentials are wrong.
-  users.report(rights != nullptr ? denial::login_required : denial::login_failed, "http",
-               request.peer);
-  std::string text =
-      "the user or the secret is unknown; check UNDERSTUDY_SECRET_FILE and `users list`";
-  if (rights != nullptr)
-    text =
-        "log in with a user's secret or certificate; for the command line, set "
-        "UNDERSTUDY_SECRET_FILE";
-  else if (node.view()->is_provisional)
-    text =
-        "this node has no data, and knows only the users of its own file, which lacks this login";
-  auto response = http_error(401, text);
-  response.headers = login_challenge();
-  return response;
-}
+/// What a request says about the form of its response.
+struct response_form {
+  http_headers cors;
+  bool is_head = false;
+  bool is_watch = false;
+  bool is_http_1_0 = false;
+  bool is_public = false;  ///< See is_from_public().
+};
 
 /// Serves the requests of one client, one at a time: reads and admits a request, and then is the
 /// transport of its exchange_driver.
 class http_connection final : private exchange_transport {
  public:
   http_connection(socket_events& events, tls_connection& client, http_shared_state& server,
-                  std::shared_ptr<http_mailbox> mailbox)
+                  std::shared_ptr<http_mailbox> mailbox, bool has_used_grace)
       : server_(server),
         table_(*server.table),
         mailbox_(std::move(mailbox)),
         peer_(peer_address_text(client.socket.get())),
         port_(server.port_of(client.socket)),
         certificate_(client.client),
-        reading_(server.users() != nullptr ? table_.unauthenticated : table_.reading),
         socket_(events, client, server.timeouts.progress, [this] { take_turn(); }),
         deadline_(socket_.now() + 2 * server.timeouts.header),
         output_{socket_.make_closer(mailbox_)},
-        entry_(table_.add(output_.evict, phase_for(table_.fresh))) {}
+        entry_(table_.add(output_.evict, has_used_grace)) {}
   ~http_connection() {
     driver_.reset();
+    count_head(0);
     table_.remove(entry_);
   }
 
@@ -449,6 +428,7 @@ class http_connection final : private exchange_transport {
     const auto head_due_at = socket_.now() + server_.timeouts.header;
     deadline_ = stage_ == stage::fresh ? std::min(deadline_, head_due_at) : head_due_at;
     parser_ = request_parser::create();
+    form_.reset();
     stage_ = stage::reading;
   }
 
@@ -456,11 +436,12 @@ class http_connection final : private exchange_transport {
     std::string_view rest = socket_.input;
     auto& parsed = *parser_;
     const bool has_input = !rest.empty();
-    if (has_input && !has_logged_in()) table_.count_input(entry_, rest.size());
 
     // Check the client as soon as the head is complete, so that a stranger can upload nothing.
-    if (!parsed.has_head && parsed.parse_head(rest)) {
-      if (auto refusal = admit_head(parsed)) {
+    if (!parsed.has_head) {
+      const bool is_admissible = parsed.parse_head(rest);
+      count_head(is_admissible ? 0 : head_bytes_ + socket_.input.size());
+      if (auto refusal = is_admissible ? admit_head(parsed) : std::nullopt) {
         refuse(std::move(*refusal));
         return;
       }
@@ -496,11 +477,23 @@ class http_connection final : private exchange_transport {
     if (socket_.now() >= deadline_) refuse(http_error(408, "timed out waiting for the request"));
   }
 
+  /// Accounts for the `bytes` of an unfinished head. Most heads arrive at once, and are not
+  /// counted.
+  void count_head(std::size_t bytes) {
+    if (bytes == head_bytes_) return;
+    head_bytes_ = bytes;
+    if (!head_.evict) head_.evict = output_.evict;
+    // The parser holds the lines in a buffer that doubles, and then in a map.
+    constexpr std::size_t parser_bytes = 1u << 10;
+    server_.heads->set(head_, bytes == 0 ? 0 : parser_bytes + 4 * bytes);
+  }
+
   /// Checks the client before the body is read. Returns the response if the request ends here.
   std::optional<http_response> admit_head(request_parser& parsed) {
     auto& request = parsed.request;
     auto origin = check_origin(request, server_.node.get(), server_.uses_tls());
-    cors_ = std::move(origin.cors);
+    form_ = {std::move(origin.cors), parsed.is_head, parsed.is_watch, parsed.is_http_1_0,
+             port_ == http_port::application};
     // OPTIONS is a browser's CORS preflight. It carries no login, so it gets its response here,
     // which also ends the connection.
     if (request.method == "OPTIONS") return origin.response;
@@ -509,61 +502,43 @@ class http_connection final : private exchange_transport {
     request.peer = peer_;
     request.port = port_;
     request.client = certificate_;
-    if (origin.is_foreign && !cors_.empty()) drop_ambient_login(request);
-    if (const auto* users = server_.users())
-      if (auto refusal = log_in(*users, request))
-        return for_browser(std::move(*refusal), cors_, parsed.is_watch);
+    if (origin.is_foreign && !form_->cors.empty()) drop_ambient_login(request);
+    if (server_.node)
+      if (auto refusal = identify_client(*server_.node, request)) return refusal;
     request.headers.erase("Authorization");
+    form_->is_public = is_from_public(request);
+
+    // A probe is served without a share, but then keeps no connection. A stranger's probes get none
+    // from a node with users, because they would reduce the shares of the users.
+    is_last_ = !parsed.allows_keep_alive;
+    if (!is_open_to_all(request)) {
+      if (auto refusal = claim_share(request)) return refusal;
+    } else if (!has_share_ && (server_.has_users() || claim_share(request))) {
+      is_last_ = true;
+    }
 
     // These refusals wait for the end of the body, so that the connection stays usable.
     refusal_ = std::move(origin.response);
     if (const auto known = server_.check_name(request); !refusal_ && !known)
       refusal_ = http_error(403, known.error().text);
-
-    is_last_ = !parsed.allows_keep_alive || !has_logged_in();
-    body_started_at_ = socket_.now();
     return std::nullopt;
   }
 
-  /// Sets the client of `request`, and counts the connection against the user's share. Returns the
-  /// response if the request is refused. A *probe*, such as a load balancer's request for /readyz,
-  /// needs no login. It is never refused, and counts against no share.
-  std::optional<http_response> log_in(const user_directory& users, http_request& request) {
-    if (is_open_to_all(request)) {
-      request.client = login_of(*users.current(), request).value_or(login{});
-      return std::nullopt;
-    }
-    if (auto refusal = authenticate(*server_.node, request)) return refusal;
-
-    // A connection keeps its share until another user sends a request on it, as behind a proxy.
-    if (!has_share_ || output_.user != request.client.user) {
-      const auto table = users.current();
-      const auto* rights = table->find(request.client);
-      auto role = rights != nullptr ? rights->role : user_role::none;
-      // An operator gets no more than a writer at the application's port.
-      if (port_ == http_port::application) role = std::min(role, user_role::write);
-      if (auto refusal = table_.claim_share(entry_, request.client.user, role)) return refusal;
-      output_.user = request.client.user;
-      has_share_ = true;
-    }
-    reading_ = table_.reading;
-    return std::nullopt;
-  }
-
-  /// Returns false if the node has users and the client has sent only a probe so far.
-  bool has_logged_in() const { return reading_ != table_.unauthenticated; }
-
-  /// Returns the phase to record for `state`. A client that has sent only a probe stays
-  /// `unauthenticated`, so that the table may still close it in favor of clients with a login.
-  http_connection_table::phase phase_for(http_connection_table::phase state) const {
-    return has_logged_in() ? state : reading_;
+  /// Counts the connection against the share of the client of `request`. The connection keeps that
+  /// share until another client sends a request on it, as behind a proxy.
+  std::optional<http_response> claim_share(const http_request& request) {
+    auto share = share_of(server_.node.get(), request);
+    if (has_share_ && output_.user == share.name) return std::nullopt;
+    auto refusal = table_.claim_share(entry_, share.name, share.role);
+    has_share_ = !refusal;
+    output_.user = std::move(share.name);
+    return refusal;
   }
 
   /// Accounts for the body so far. If it finds no room, the rest is read and discarded, and the
   /// request is refused at its end.
   void count_body(request_parser& parsed) {
-    const auto stale_at = socket_.now() - server_.timeouts.progress;
-    auto refusal = table_.admit_body(entry_, reading_, parsed.request, body_started_at_, stale_at);
+    auto refusal = table_.admit_body(entry_, parsed.request, server_.timeouts.progress);
     if (!refusal) return;
     if (!refusal_) refusal_ = std::move(refusal);
     parsed.discards_body = true;
@@ -572,32 +547,31 @@ class http_connection final : private exchange_transport {
 
   /// Sends `response` to a request that has not been read to its end, and ends the connection.
   void refuse(http_response response) {
+    // The headers of an invalid head may still tell which page has sent it.
+    if (!form_)
+      form_ = {check_origin(parser_->request, server_.node.get(), server_.uses_tls()).cors,
+               parser_->is_head};
     is_last_ = true;
     stage_ = stage::responding;
-    table_.update(entry_, reading_);
-
-    // The response to HEAD has the headers of the full response, but no body.
-    auto bytes = serialize_http(response);
-    if (parser_ && parser_->is_head) bytes.resize(bytes.size() - response.body.size());
     parser_.reset();
-    socket_.send(std::move(bytes));
+    count_head(0);
+    table_.end_request(entry_);
+    send_response(std::move(response));
   }
 
   void call_handler() {
     stage_ = stage::responding;
     const auto parsed = std::move(parser_);
-    auto& request = parsed->request;
-    form_ = {parsed->is_head, parsed->is_watch, parsed->is_http_1_0};
 
     // A refusal of the head or the body has waited until now, and precedes the limit on requests.
-    if (!refusal_) refusal_ = table_.admit_request(entry_, request, phase_for(table_.waiting));
+    if (!refusal_) refusal_ = table_.admit_request(entry_, parsed->request);
     if (refusal_) {
       send_response(*std::exchange(refusal_, std::nullopt));
       return;
     }
 
     driver_.emplace(static_cast<exchange_transport&>(*this), *server_.outputs, output_);
-    driver_->start(server_.on_request, std::move(request), mailbox_);
+    driver_->start(server_.on_request, std::move(parsed->request), mailbox_);
   }
 
   // -- Sending the response
@@ -608,11 +582,11 @@ class http_connection final : private exchange_transport {
     if (driver_) driver_->advance(socket_.now(), socket_.has_input_ended && !has_next_request);
     deadline_ = driver_ ? driver_->due_at() : time_point::max();
     const bool is_driver_at_work = driver_ && !driver_->has_ended();
-    if (is_driver_at_work || socket_.unsent_bytes() > 0) return;
+    if (is_driver_at_work || socket_.has_unsent_output()) return;
 
     // The whole response has left, so end the connection or wait for the next request.
     driver_.reset();
-    table_.update(entry_, reading_);
+    table_.end_request(entry_);
     if (is_last_) {
       shut_down();
       return;
@@ -634,46 +608,40 @@ class http_connection final : private exchange_transport {
   void wake() override { socket_.wake(); }
   std::size_t unsent_bytes() const override { return socket_.unsent_bytes(); }
 
-  std::optional<http_response> admit_long_lived(bool is_stream) override {
-    // A long poll counts as an ordinary request as long as few requests wait.
-    if (!is_stream && !table_.is_crowding_out_requests(entry_)) return std::nullopt;
-
-    // The table counts a stream until its connection ends, so the connection is not reused.
-    auto refusal = is_stream_ ? std::nullopt : table_.admit_stream(entry_);
-    is_stream_ = !refusal;
-    if (is_stream || is_stream_) is_last_ = true;
-    return refusal;
-  }
+  std::optional<http_response> admit_long_lived() override { return table_.admit_stream(entry_); }
 
   void send_response(http_response response) override {
-    response = for_browser(std::move(response), cors_, form_.is_watch);
+    if (form_->is_public) response = without_cluster_details(std::move(response));
+    response = for_browser(std::move(response), form_->cors, form_->is_watch);
 
     // A node that is about to stop makes its clients connect anew, so that they find another node.
     const bool is_departing = server_.node && server_.node->departure->has_begun();
     if (server_.stopping || is_departing) is_last_ = true;
 
-    auto bytes = serialize_http_head(
-        response, fmt::format("{}Content-Length: {}\r\n", is_last_ ? "Connection: close\r\n" : "",
-                              response.body.size()));
-    if (!form_.is_head) bytes += response.body;
-    socket_.send(std::move(bytes));
-
-    // Only a response that the socket has not taken at once needs a phase of its own.
-    if (!is_stream_ && unsent_bytes() > 0) table_.update(entry_, phase_for(table_.responding));
+    // The response to HEAD has the headers of the full response, but no body.
+    const auto length = (response.shared_body ? *response.shared_body : response.body).size();
+    auto head = serialize_http_head(
+        response,
+        fmt::format("{}Content-Length: {}\r\n", is_last_ ? "Connection: close\r\n" : "", length));
+    if (form_->is_head)
+      socket_.send(std::move(head));
+    else
+      socket_.send(std::move(head) + response.body, std::move(response.shared_body));
   }
 
   /// An HTTP/1.0 client knows no chunks, so its stream ends with the connection (RFC 9112, 6.3).
   bool start_stream(http_response head) override {
-    const std::string coding = form_.is_http_1_0 ? "" : "Transfer-Encoding: chunked\r\n";
-    head = for_browser(std::move(head), cors_, form_.is_watch);
+    const std::string coding = form_->is_http_1_0 ? "" : "Transfer-Encoding: chunked\r\n";
+    head = for_browser(std::move(head), form_->cors, form_->is_watch);
+    is_last_ = true;
     socket_.send(serialize_http_head(head, "Connection: close\r\n" + coding));
-    return !form_.is_head;
+    return !form_->is_head;
   }
 
   /// Only a finished stream gets the last, empty chunk. Without it, the client sees that the stream
   /// is truncated.
   void send_chunks(std::string chunks, http_exchange::phase state) override {
-    if (form_.is_http_1_0) {
+    if (form_->is_http_1_0) {
       socket_.send(std::move(chunks));
       return;
     }
@@ -688,22 +656,17 @@ class http_connection final : private exchange_transport {
   const std::string peer_;
   const http_port port_;
   const login certificate_;  ///< The login from the client's certificate, if any.
-  /// The connection's phase between responses: `unauthenticated` until a login, then `reading`.
-  http_connection_table::phase reading_;
   client_socket socket_;
   stage stage_ = stage::fresh;
-  time_point deadline_;  ///< The end of the current wait.
-  time_point body_started_at_;
-  unsent_output_account::holder output_;  ///< Also names the user whose share the connection uses.
+  time_point deadline_;         ///< The end of the current wait.
+  std::size_t head_bytes_ = 0;  ///< The input of an unfinished head.
+  buffer_account::holder head_;
+  buffer_account::holder output_;  ///< Also names the share that the connection uses.
   bool has_share_ = false;
-  bool is_last_ = false;    ///< True if the connection ends after the current request.
-  bool is_stream_ = false;  ///< True once the table counts the connection as a stream.
+  bool is_last_ = false;  ///< True if the connection ends after the current request.
   std::unique_ptr<request_parser> parser_;
   std::optional<http_response> refusal_;  ///< The response that waits for the end of the body.
-  http_headers cors_;  ///< The CORS headers for the response to the current request.
-  struct {
-    bool is_head, is_watch, is_http_1_0;
-  } form_{};  ///< What the current request says about the form of its response.
+  std::optional<response_form> form_;     ///< Known from the end of the request's head on.
   std::optional<exchange_driver> driver_;
   /// Declared last, so that an exception in the constructor leaves no entry behind.
   const http_connection_table::handle entry_;
@@ -723,7 +686,7 @@ struct socket_thread {
 /// connections of a proxy unevenly, and lets a second node bind the same port by mistake.
 class connection_dispatcher {
  public:
-  connection_dispatcher(std::vector<socket_thread>& threads, const http_connection_table& table)
+  connection_dispatcher(std::vector<socket_thread>& threads, http_connection_table& table)
       : threads_(threads), table_(table) {}
 
   /// Takes over `client`, whose channel is null without TLS. Only one thread may call.
@@ -741,20 +704,17 @@ class connection_dispatcher {
       target.mailbox->post(adopt);
   }
 
-  /// Returns true if new connections must wait in the kernel's backlog.
-  ///
-  /// The table's limits do not count the sockets that a thread has yet to adopt or to close. If
-  /// that thread gets no CPU time during a flood, these sockets could take all descriptors.
-  bool is_behind() const {
-    // Read `in_transit_` first. Adopting a socket may mark another one as closed, and only then
-    // lowers `in_transit_`. In the opposite order, both readings could miss that step.
-    const std::size_t in_transit = in_transit_;
-    return in_transit + table_.count(table_.closed) >= http_pending_sockets_max * threads_.size();
+  /// Returns false if the new connections of `port` must wait in the kernel's backlog.
+  bool make_room(http_port port) {
+    // The table's limits do not count the sockets that a thread has yet to adopt or to close. If
+    // that thread gets no CPU time during a flood, these sockets could take all descriptors.
+    const auto uncounted = in_transit_ + table_.count(table_.closed);
+    return uncounted < http_pending_sockets_max * threads_.size() && table_.make_room(port);
   }
 
  private:
   std::vector<socket_thread>& threads_;
-  const http_connection_table& table_;
+  http_connection_table& table_;
   std::size_t dispatched_ = 0;
   std::atomic<std::size_t> in_transit_{0};  ///< The sockets that their threads have yet to adopt.
 };
@@ -780,7 +740,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
     kj::Vector<kj::Promise<void>> accepting;
     for (const auto& each : listeners) {
       auto backlog = kj::heap<observer>(io_.unixEventPort, each.get(), observer::OBSERVE_READ);
-      auto forever = accept_forever(each.get(), *backlog);
+      auto forever = accept_forever(each.get(), server_.port_of(each), *backlog);
       accepting.add(forever.attach(kj::mv(backlog)).eagerlyEvaluate(nullptr));
     }
     const auto trimming = trim_forever().eagerlyEvaluate(nullptr);
@@ -802,7 +762,8 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
       table_.close_idle(SIZE_MAX);
       mailbox_->run_posted();
       timer_.afterDelay(kj::MILLISECONDS).wait(io_.waitScope);
-    } while (table_.has_responses_in_progress() && timer_.now() < deadline);
+    } while (table_.count(table_.busy) + table_.count(table_.streaming) > 0 &&
+             timer_.now() < deadline);
   }
 
  private:
@@ -831,15 +792,16 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
     });
   }
 
-  kj::Promise<void> accept_forever(int listener, observer& backlog) {
-    return kj::evalLater([this, listener, &backlog] { return accept(listener, backlog); })
-        .then([this, listener, &backlog] { return accept_forever(listener, backlog); });
+  kj::Promise<void> accept_forever(int listener, http_port port, observer& backlog) {
+    return kj::evalLater(
+               [this, listener, port, &backlog] { return accept(listener, port, backlog); })
+        .then([this, listener, port, &backlog] { return accept_forever(listener, port, backlog); });
   }
 
   /// Accepts at most one connection, and resolves when the next attempt is due. KJ's own listener
   /// would tie the socket to this thread.
-  kj::Promise<void> accept(int listener, observer& backlog) {
-    if (dispatcher_.is_behind()) return timer_.afterDelay(kj::MILLISECONDS);
+  kj::Promise<void> accept(int listener, http_port port, observer& backlog) {
+    if (!dispatcher_.make_room(port)) return timer_.afterDelay(kj::MILLISECONDS);
 
     owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
     if (socket) {
@@ -863,7 +825,10 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
 
   /// Starts to serve a new connection.
   void serve(tls_connection& client) {
-    auto connection = kj::heap<http_connection>(events_, client, server_, mailbox_);
+    // Otherwise, each silent connection in the backlog would delay a probe behind it once more.
+    const bool has_used_grace =
+        !client.channel && has_stalled_in_backlog(client.socket.get(), server_.timeouts.grace);
+    auto connection = kj::heap<http_connection>(events_, client, server_, mailbox_, has_used_grace);
     auto served = connection->when_closed();
     connections_.add(served.attach(kj::mv(connection)));
   }
@@ -928,7 +893,9 @@ void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr nod
   server.node = std::move(node);
   server.on_request = std::move(on_request);
   server.timeouts = timeouts;
-  server.table.emplace(server.node.get());
+  server.table.emplace(server.node.get(), timeouts.grace);
+  server.heads.emplace(server.node.get(), memory_use::http_logins, &memory_claim::limit,
+                       "the unfinished requests");
   server.outputs.emplace(server.node.get(), memory_use::http_responses, &memory_claim::limit,
                          "the unsent responses");
 
@@ -949,9 +916,9 @@ void http_server::serve(handler on_request, http_timeouts timeouts, node_ptr nod
             serialize_http(http_error(400,
                                       "this port uses TLS; use https://, or for a command, set tls "
                                       "in its file or UNDERSTUDY_TLS")),
-            server.table->connections_max(),
+            process_descriptor_budget().http_handshakes,
             std::bind_front(&connection_dispatcher::dispatch, &*server.dispatcher),
-            std::bind_front(&connection_dispatcher::is_behind, &*server.dispatcher)});
+            [&server] { return !server.dispatcher->make_room(http_port::admin); }});
 
   // Start the threads. Without TLS, the first socket thread takes the listeners.
   server.worker = std::thread{[&server, first] {

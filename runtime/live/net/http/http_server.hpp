@@ -9,28 +9,23 @@
 ///
 /// Limits for all threads and both ports together, in addition to http_timeouts and to the parser's
 /// limits:
-/// - The server keeps at most 1,024 connections, or its share of descriptor_budget.hpp.
-///   Beyond that limit, the server closes the least recently active
-///   connection. Connections that are sending a response are closed last, and connections that wait
-///   for a handler are never closed. Connections that have yet to send their first request, or to
-///   log in, displace other connections only up to a quarter of the limit.
-/// - Streamed responses do not count as connections. The server keeps at most 10,000 of them, or as
-///   many as fit into their share of the descriptors and the memory. Further streams get status
-///   503.
+/// - The server keeps as many connections as fit into memory_use::connections, and into its part
+///   of descriptor_budget.hpp. Each user and each end user has a share of them (user_shares), and
+///   so have all visitors together, and all operators.
+/// - At a share, and once three quarters of all places are taken, the connection that has been idle
+///   longest makes room. See http_connection_table.hpp.
+/// - Streams and long polls have shares of their own too. Beyond those, they get status 503.
+/// - Unfinished heads share memory_use::http_logins. Beyond its limit, the server closes the
+///   largest holders.
 /// - Unsent responses and streams share memory_use::http_responses. Beyond its limit, the
 ///   server closes the largest holders.
-/// - Service requests that wait for a handler may use all but a 64th of the connections. Further
-///   service requests get status 503, so that probes and operators always have room. At the port
-///   `http`, only probes may use this reserve, and only half of it.
 /// - Bodies above 4 KiB share the limit of memory_use::http_bodies, from their first byte
 ///   until the response. The server discards a body that does not fit, and responds with status
 ///   503.
 ///
-/// If the node has certificates, the port speaks only TLS (tls_acceptor.hpp). If the node has
-/// users, the server authenticates each request before reading the body, and responds with status
-/// 401 if the client has no rights at all. The handler authorizes the request. Connections without
-/// a login share memory_use::http_logins. Each user has a share of the connections and of the
-/// streams (user_shares), and gets status 503 beyond that share.
+/// If the node has certificates, the port speaks only TLS (tls_acceptor.hpp). The server identifies
+/// the client of each request before reading the body (http_login.hpp), and responds with status
+/// 401 if the client has no rights at all. The handler authorizes the request.
 ///
 /// Requests that another web site sends through an operator's browser get status 403
 /// (origin_check.hpp). A probe is served under any Host, because load balancers use their own
@@ -76,8 +71,8 @@ class http_reply {
   /// this reply is destroyed. The latest fallback applies. The default is status 500.
   void set_fallback(std::chrono::milliseconds timeout, http_response fallback) const;
   /// Like set_fallback(), for a request that only waits for an event, perhaps for minutes (long
-  /// polling). Once a quarter of the connections wait, such a request counts as a stream instead,
-  /// so that other requests find room. Without room for a stream, `fallback` is sent at once.
+  /// polling). Such a request counts as a stream, so that other requests find room. Without room
+  /// for a stream, `fallback` is sent at once.
   void start_long_poll(std::chrono::milliseconds timeout, http_response fallback) const;
   /// Sets a function that the socket thread calls once if the client closes the connection, or its
   /// sending side, while the request waits. Call in the handler, and set a fallback. The
@@ -131,6 +126,9 @@ struct http_timeouts {
   std::chrono::milliseconds progress{5000};
   /// Between two requests. Exceeds the 60 s for which common load balancers reuse a connection.
   std::chrono::milliseconds idle{75'000};
+  /// The time to begin a request, during which a connection is never closed to make room. Covers
+  /// the client's first retransmission.
+  std::chrono::milliseconds grace{1000};
 };
 
 class http_server {

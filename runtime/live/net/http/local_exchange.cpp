@@ -25,8 +25,7 @@ std::optional<http_response> parse_head(const local_request& input, request_pars
 
     // The program often passes on all headers, so these come from the end user.
     if (equals_ignoring_case(name, caller_header) || equals_ignoring_case(name, groups_header))
-      return http_failure(403, "rejected", "notPermitted",
-                          "the server determines the caller; omit the header " + name);
+      return caller_header_refusal(name);
 
     // The parser would split such a name at the colon, and so read another header.
     if (name.find(':') != name.npos) return http_error(400, "a header is malformed");
@@ -61,8 +60,9 @@ std::optional<http_request> local_exchange::parse(local_request input) {
   request.is_from_program = true;
   request.headers.erase("Authorization");
   if (input.caller)
-    if (const auto named = name_caller(request, *input.caller); !named)
-      return refuse(http_error(400, named.error().text));
+    if (const auto valid = validate_principal(*input.caller); !valid)
+      return refuse(http_error(400, valid.error().text));
+  request.end_user = std::move(input.caller);
   is_watch_ = parser->is_watch;
   return request;
 }

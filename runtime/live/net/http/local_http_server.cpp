@@ -7,7 +7,6 @@
 
 #include "runtime/live/net/http/local_http_server.hpp"
 
-#include "runtime/core/transport/entity_path.hpp"
 #include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/net/http/http_connection_table.hpp"
 #include "runtime/live/net/http/http_exchange.hpp"
@@ -133,7 +132,7 @@ struct local_http_server::loop {
           driver(*this, server.outputs, output, ticket) {}
 
     void wake() override { client->wake_server(); }
-    std::optional<http_response> admit_long_lived(bool) override {
+    std::optional<http_response> admit_long_lived() override {
       if (long_lived_ticket) return std::nullopt;
       auto admitted = account.admit_long_lived(output.user);
       if (!admitted) return overloaded_response(admitted.error().text);
@@ -143,6 +142,7 @@ struct local_http_server::loop {
       return std::nullopt;
     }
     void send_response(http_response response) override {
+      if (response.shared_body) response.body = *response.shared_body;
       auto held = account.hold_response(*ticket, response.body.size());
       client->respond(std::move(response), /*is_stream=*/false, std::move(held));
     }
@@ -159,7 +159,7 @@ struct local_http_server::loop {
     const std::shared_ptr<local_exchange> client;
     const std::shared_ptr<local_request_account::ticket> ticket;
     local_request_account::ticket long_lived_ticket;  ///< Replaces `ticket`.
-    unsent_output_account::holder output;
+    buffer_account::holder output;
     exchange_driver driver;
   };
 
@@ -227,8 +227,8 @@ struct local_http_server::loop {
   std::once_flag is_joined = {};
 
   // Only the loop's thread accesses these members.
-  unsent_output_account outputs{node.get(), memory_use::frontend_buffers, local_buffer_limit,
-                                "the unread events of serve()"};
+  buffer_account outputs{node.get(), memory_use::frontend_buffers, local_buffer_limit,
+                         "the unread events of serve()"};
   std::map<std::uint64_t, entry> entries = {};
   std::set<std::pair<time_point, std::uint64_t>> due = {};  ///< By exchange_driver::due_at().
   std::optional<time_point> ends_at = {};
@@ -260,8 +260,7 @@ void local_http_server::submit(http_request request, std::shared_ptr<local_excha
   }
 
   // Admit the request on the caller's thread, so that the mailbox stays bounded.
-  const auto named = request.headers.find(caller_header);
-  const std::string user = named == request.headers.end() ? "" : named->second;
+  const std::string user = request.end_user ? request.end_user->name : "";
   auto admitted = server->account->admit(user, request.body.size());
   if (!admitted) {
     client->respond(overloaded_response(admitted.error().text));

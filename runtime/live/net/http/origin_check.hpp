@@ -31,8 +31,9 @@ struct origin_verdict {
 /// accepts both schemes, because a proxy may have ended TLS. `node` may be null.
 origin_verdict check_origin(const http_request& request, const node_context* node, bool uses_tls);
 
-/// Adds the `cors` headers. A browser's EventSource never reconnects after an error status, so a
-/// watch gets a stream with one `stale` event in place of a response with status 503.
+/// Adds the `cors` headers, and forbids caching. A browser's EventSource never reconnects after an
+/// error status, so a watch gets a stream with one `stale` event in place of a response with status
+/// 503.
 http_response for_browser(http_response response, const http_headers& cors, bool is_watch);
 
 /// Checks the Host header of a cleartext request.

@@ -79,7 +79,8 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
  public:
   beast_parser() {
     header_limit(2 * head_max);  // take_line() applies the real limit.
-    body_limit(http_body_max);
+    // Beast would stop before the header Origin, which the refusal of a large body needs.
+    body_limit(UINT64_MAX);
   }
 
   bool parse_head(std::string_view& input) override {
@@ -106,6 +107,25 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     if (rejection) return;
     rejection = http_error(status, reason);
     if (status == 405) rejection->headers.emplace("Allow", "GET, HEAD, POST, DELETE");
+  }
+
+  void reject_large_body() { reject(413, "the body exceeds the limit of 1 MiB"); }
+
+  /// Sets the path and the query. Runs only at the end of the head, so that an unfinished head
+  /// holds little more than its bytes, and so that a refusal can have the CORS headers.
+  void take_target() {
+    if (!is_valid_target(target_))
+      reject(400, "the URL is malformed");
+    else if (has_vanishing_segment(target_))
+      reject(400, "the path has an empty or a dot segment; pass such a key as -?key=KEY");
+    else if (has_too_many_parameters(target_))
+      reject(431, "the URL has more than 100 parameters");
+    else if (!rejection && !decode_target(target_.c_str(), request))
+      reject(400, "the URL is malformed");
+    if (request.encoded_slashes.size() > encoded_slashes_max)
+      reject(431, "the path has more than 1,024 encoded slashes");
+    if (rejection) request.path = target_;
+    std::string{}.swap(target_);
   }
 
   /// Moves one line, or its beginning, from `input` to `lines_`.
@@ -212,7 +232,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     const bool is_huge_length =
         is_bad_length && starts_with_huge_number(rest.substr(rest.find(':') + 1), 10);
     if (error == beast::error::body_limit || is_huge_chunk || is_huge_length)
-      reject(413, "the body exceeds the limit of 1 MiB");
+      reject_large_body();
     else if (is_bad_chunk || is_bad_length)
       reject(400, "the size of the body or of a chunk is not a number");
     else if (has_head)
@@ -237,14 +257,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
 
     const bool is_supported =
         method == get || method == head || method == post || method == delete_ || method == options;
-    if (!is_supported)
-      reject(405, "only GET, HEAD, POST and DELETE are supported");
-    else if (!is_valid_target(target_))
-      reject(400, "the URL is malformed");
-    else if (has_vanishing_segment(target_))
-      reject(400, "the path has an empty or a dot segment; pass such a key as -?key=KEY");
-    else if (has_too_many_parameters(target_))
-      reject(431, "the URL has more than 100 parameters");
+    if (!is_supported) reject(405, "only GET, HEAD, POST and DELETE are supported");
   }
 
   void on_field_impl(beast::field id, text name, text field_value, error_code&) override {
@@ -295,11 +308,8 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     if (!is_http_1_0 && !request.headers.contains("Host"))  // RFC 9112, 3.2
       reject(400, "the header Host is missing");
 
-    // Decode the target only now, so that an unfinished head holds little more than its bytes.
-    if (!rejection && !decode_target(target_.c_str(), request)) reject(400, "the URL is malformed");
-    if (request.encoded_slashes.size() > encoded_slashes_max)
-      reject(431, "the path has more than 1,024 encoded slashes");
-    std::string{}.swap(target_);
+    if (missing_data_ > http_body_max) reject_large_body();
+    take_target();
 
     is_watch = request.method == "GET" && !is_head && is_service_request(request) &&
                names_media_type(request, "Accept", "text/event-stream");
@@ -317,6 +327,8 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
   }
 
   void on_chunk_header_impl(std::uint64_t size, text, error_code&) override {
+    if (size > http_body_max - chunked_bytes_) return reject_large_body();
+    chunked_bytes_ += size;
     missing_data_ = size;
     is_after_chunk_ = size > 0;
   }
@@ -336,7 +348,8 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
   std::size_t line_bytes_ = 0;  ///< Counts the lines since the head's end or the last body data.
   unsigned line_count_ = 0;     ///< Likewise, without the request line and empty lines.
   unsigned repeated_headers_ = 0;
-  std::uint64_t missing_data_ = 0;  ///< The bytes still expected for the body or the chunk.
+  std::uint64_t missing_data_ = 0;   ///< The bytes still expected for the body or the chunk.
+  std::uint64_t chunked_bytes_ = 0;  ///< The sum of the declared sizes of the chunks.
   bool has_request_line_ = false;
   bool has_length_ = false;      ///< True after Content-Length or Transfer-Encoding.
   bool is_after_chunk_ = false;  ///< True if the next line is the CRLF after a chunk's data.

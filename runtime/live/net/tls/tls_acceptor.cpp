@@ -80,7 +80,7 @@ class tls_acceptor::worker {
   static constexpr milliseconds client_timeout{5000}, turn_timeout{60'000};
   static constexpr milliseconds timeout_check_interval{250};
   /// The time for which a connection is safe from being closed in favor of a new connection.
-  static constexpr milliseconds silent_grace_period{100}, begun_grace_period{1000};
+  static constexpr milliseconds grace_period{1000};
   static constexpr milliseconds retry_interval{10};
 
   time_point now() const { return node_->ports.clock->now(); }
@@ -173,14 +173,11 @@ class tls_acceptor::worker {
   bool accept_connections(int listener) {
     for (int i = 0; i < accepts_per_batch_max; ++i) {
       // At the limit, a new connection needs a victim whose grace period has ended.
-      const bool is_full = size() >= options_.connections_max;
-      const bool has_silent = is_overdue(silent_, silent_grace_period);
-      if (is_full && !has_silent && !is_overdue(begun_, begun_grace_period)) return false;
+      if (size() >= options_.connections_max && !make_room()) return false;
 
       owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
       if (!socket && errno != EAGAIN) return false;  // For example, no descriptor is left.
       if (!socket) break;
-      if (is_full) evict_oldest(has_silent ? silent_ : begun_);
 
       const int on = 1;
       (void)::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
@@ -189,6 +186,25 @@ class tls_acceptor::worker {
       enter(silent_, {{std::move(socket), nullptr}, std::move(peer), std::move(source)}, EPOLLIN);
     }
     return watch(listener, listener_serial, EPOLLIN);
+  }
+
+  /// Closes one connection whose grace period has ended. Returns false if there is none.
+  bool make_room() {
+    for (auto* stalled : {&silent_, &begun_}) {
+      if (!is_overdue(*stalled, grace_period)) continue;
+      evict(*stalled, stalled->begin());
+      return true;
+    }
+
+    // A flood from one address would otherwise keep all others in the kernel's backlog.
+    const auto largest = std::ranges::max_element(waiting_, {}, connections_of_source);
+    if (largest == waiting_.end() || now() - largest->second.since <= grace_period) return false;
+    evict(waiting_, largest);
+    return true;
+  }
+
+  static long connections_of_source(const queue::value_type& each) {
+    return each.second.source.use_count();
   }
 
   /// Returns the token that all unfinished connections from the IP address of `socket` share.
@@ -280,9 +296,6 @@ class tls_acceptor::worker {
     if (waiting_.empty()) return false;
 
     // Searching from the back finds the newest among equals.
-    const auto connections_of_source = [](const auto& each) {
-      return each.second.source.use_count();
-    };
     const auto next =
         std::ranges::min_element(waiting_.rbegin(), waiting_.rend(), {}, connections_of_source);
     const bool had_room = begun_.size() < begun_max();
@@ -305,12 +318,12 @@ class tls_acceptor::worker {
   /// - The oldest handshake has used up its grace period, and comes from another address.
   bool displace_begun(const pending& next) {
     const bool is_stalled_by_other =
-        next.source != begun_.begin()->second.source && is_overdue(begun_, begun_grace_period);
+        next.source != begun_.begin()->second.source && is_overdue(begun_, grace_period);
     const bool is_newcomer = next.since >= full_since_;
     if (!is_newcomer && !is_stalled_by_other) return false;
     if (now() - displaced_at_ < retry_interval) return false;
 
-    evict_oldest(begun_);
+    evict(begun_, begun_.begin());
     displaced_at_ = now();
     return true;
   }
@@ -390,8 +403,8 @@ class tls_acceptor::worker {
     enter(silent_, std::move(client), EPOLLIN);
   }
 
-  void evict_oldest(queue& from) {
-    drop_oldest(from, "evicted", "too many TLS handshakes are unfinished; look for a flood");
+  void evict(queue& from, queue::iterator victim) {
+    drop(from, victim, "evicted", "too many TLS handshakes are unfinished; look for a flood");
   }
 
   /// Returns true if the oldest connection has been in `from` for longer than `limit`.
@@ -401,12 +414,12 @@ class tls_acceptor::worker {
 
   void expire(queue& from, milliseconds timeout) {
     while (is_overdue(from, timeout))
-      drop_oldest(from, "timed_out",
-                  "the TLS handshake did not finish in time; check that the client uses TLS");
+      drop(from, from.begin(), "timed_out",
+           "the TLS handshake did not finish in time; check that the client uses TLS");
   }
 
-  void drop_oldest(queue& from, const char* outcome, const char* reason) {
-    const auto dropped = from.extract(from.begin());
+  void drop(queue& from, queue::iterator victim, const char* outcome, const char* reason) {
+    const auto dropped = from.extract(victim);
     // reject() has already counted and logged such a connection.
     if (dropped.mapped().is_rejected) return;
     count(outcome);

@@ -6,7 +6,7 @@
 /// Bounds:
 /// - Handshakes take at most a quarter of one core (handshake_budget.hpp). Begun handshakes go
 ///   first. Of the new handshakes, the IP address with the fewest unfinished connections goes
-///   first, so a flood delays only the clients that share its address. Equals are served newest
+///   first. Equals are served newest
 ///   first (LIFO), because under overload the clients of the oldest handshakes are about to give
 ///   up. A client that has left costs nothing.
 /// - A client has 5 s for its first bytes and 5 s for the rest. The client waits at most 60 s for
@@ -14,8 +14,10 @@
 /// - Only begun handshakes hold OpenSSL's state: as many as fit into
 ///   the node's memory_account, and at most 1,024. At this limit, up to 100 new clients
 ///   per second displace the oldest handshakes, and the other clients wait.
-/// - At `connections_max`, a new connection displaces the connection that has waited longest for
-///   its client.
+/// - At `connections_max`, a new connection displaces one that is older than a second: the one that
+///   has waited longest for its client, or else one of the address that has the most. A flood still
+///   delays other clients, by one second for each `connections_max` connections in the kernel's
+///   backlog. Only a proxy or a firewall can limit the connections of an address.
 
 #include "runtime/core/transport/socket.hpp"
 #include "runtime/core/transport/tls_channel.hpp"
@@ -48,8 +50,8 @@ class tls_acceptor {
     std::size_t connections_max;  ///< The limit on the sockets that the acceptor holds.
     /// Takes over an established connection. Runs on the acceptor's thread, and must not block.
     std::function<void(std::shared_ptr<tls_connection>)> on_established;
-    /// If set, the handshakes wait while this function returns true, because the server has yet to
-    /// take over earlier connections. Runs on the acceptor's thread.
+    /// If set, the handshakes wait while this function returns true, because the server has no
+    /// room for another connection. Runs on the acceptor's thread.
     std::function<bool()> is_server_behind = {};
   };
 

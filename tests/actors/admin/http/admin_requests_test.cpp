@@ -37,9 +37,9 @@ TEST(Pages, NeedAPlainPathOutsideTheBuiltInApi) {
   const auto validate = [](const std::string& path, const std::string& type = "text/html") {
     validate_pages({.name = "shop", .pages = {{path, {type, "hello"}}}});
   };
-  for (const auto* path : {"/shop", "/shop/logo-2.png", "/apiary", "/shop/metrics"})
+  for (const auto* path : {"/", "/shop", "/shop/logo-2.png", "/apiary", "/shop/metrics"})
     EXPECT_NO_THROW(validate(path)) << path;
-  for (const auto* path : {"", "/", "shop", "/shop/", "//shop", "/shop/../metrics", "/a b", "/a?b",
+  for (const auto* path : {"", "shop", "/shop/", "//shop", "/shop/../metrics", "/a b", "/a?b",
                            "/api", "/api/v2/shop", "/healthz", "/readyz", "/metrics"})
     EXPECT_THROW(validate(path), std::invalid_argument) << path;
   for (const auto* type : {"", "text/html\r\nSet-Cookie: a"})

@@ -93,7 +93,7 @@ TEST_F(Impersonation, RefusesARepeatedHeader) {
 TEST_F(Impersonation, IsRefusedWhereNoHandlerHasACaller) {
   for (const auto* path : {"/api/v1/services/things/Everything", "/api/v1/leaders/things"})
     EXPECT_THAT(send_request({"POST", path, R"({"text":"a"})", {}, as_bob}).body,
-                HasSubstr("only a request to an entity has a caller"));
+                HasSubstr("to an entity or a plain actor has a caller"));
   EXPECT_EQ(script->requests_received, 0u);
   EXPECT_EQ(send_request({"GET", "/api/v1/services", "", {}, as_bob}).status, 200);
 }

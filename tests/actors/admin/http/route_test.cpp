@@ -31,6 +31,10 @@ struct Routes : AdminApi {
     server = std::move(*http_server::bind({"127.0.0.1", 0}));
     ASSERT_TRUE(server->listen({"127.0.0.1", 0}, http_port::application));
     server_address.port = server->port();
+    serve();
+  }
+
+  virtual void serve() {
     server->serve([this](http_request request, const http_reply& reply) {
       request.client.user = request.headers["Test-User"];
       serve_route(rows, node, std::move(request), reply);
@@ -79,7 +83,8 @@ TEST_F(Routes, AdmitOnlyTheirRolesAndCallers) {
           << each.name;
     }
     const bool has_callers = row.path.find("{key}") != row.path.npos ||
-                             row.path == "/api/v1/services" || row.path == openapi_path;
+                             row.path.ends_with("{type}") || row.path == "/api/v1/services" ||
+                             row.path == openapi_path;
     EXPECT_EQ(send(row, [](auto& out) { out.headers[caller_header] = "eve"; }).status,
               has_callers ? 200 : 400);
     EXPECT_EQ(is_open_to_all({std::string{row.method}, row.path, ""}), row.role == user_role::none);
@@ -106,6 +111,106 @@ TEST_F(Routes, AtTheApplicationsPortKnowNoOperator) {
   request.client = {};
   const node_context without_users;
   EXPECT_EQ((http_access{without_users, request}.rights()->role), user_role::write);
+}
+
+/// The server identifies the clients itself. Each handler responds with "USER/CALLER".
+struct RoutesWithHook : Routes, testing::WithParamInterface<bool> {
+  static bool has_users() { return GetParam(); }
+
+  void serve() override {
+    auto& access = std::const_pointer_cast<node_context>(node)->access;
+    access.users =
+        std::make_shared<user_directory>(node->ports.clock, node->ports.log, node->metrics);
+    user_table table{user_role::read};
+    ASSERT_TRUE(table.add({"ann", user_role::operate, {}, {hash_secret(secret)}, {}, true}));
+    ASSERT_TRUE(table.add({"shop", user_role::write, {}, {hash_secret(secret + "2")}}));
+    if (has_users()) access.users->replace(std::move(table));
+    access.authenticate = [this](const request_headers& headers) { return identify(headers); };
+
+    for (auto& row : rows)
+      row.handler = [](const routed_request& call) {
+        call.reply.send({200, call.access.user_name() + "/" + call.access.caller().name});
+      };
+    server_address.port = server->port(http_port::application);
+    server->serve(
+        [this](http_request request, const http_reply& reply) {
+          serve_route(rows, node, std::move(request), reply);
+        },
+        {}, node);
+  }
+
+  std::optional<principal> identify(const request_headers& headers) {
+    ++hook_calls;
+    const auto token = headers.bearer_token().value_or(headers.cookie("token").value_or(""));
+    if (token == "eve") return principal{"eve"};
+    if (token == "expired") return principal{"eve", {}, std::chrono::system_clock::time_point{}};
+    if (token == "nameless") return principal{};
+    if (token == "forged") throw forbidden{"the token is forged"};
+    if (token == "bug") throw std::out_of_range{"at node a"};
+    return std::nullopt;
+  }
+
+  /// Returns the body of a success, and otherwise the status.
+  std::string result_of(const route& row, const http_headers& headers) {
+    const auto response =
+        send(row, [&](auto& out) { out.headers.insert(headers.begin(), headers.end()); });
+    EXPECT_THAT(response.body, testing::Not(HasSubstr("node a")));
+    EXPECT_EQ(response.headers.at("Cache-Control"), "no-store");
+    return response.status == 200 ? response.body : std::to_string(response.status);
+  }
+  static http_headers::value_type bearer(const std::string& token) {
+    return {"Authorization", "Bearer " + token};
+  }
+
+  const std::string secret = generate_secret();
+  std::atomic<int> hook_calls = 0;
+};
+
+INSTANTIATE_TEST_SUITE_P(Users, RoutesWithHook, testing::Bool());
+
+TEST_P(RoutesWithHook, TellVisitorsEndUsersAndForgersApart) {
+  for (const auto& row : rows) {
+    SCOPED_TRACE(std::string{row.method} + " " + row.path);
+    const bool is_probe = is_open_to_all({row.method, std::string{row.path}, ""});
+    const auto if_served = [&](const char* result) {
+      return row.is_served_at(http_port::application) ? result : "404";
+    };
+    const auto expect = [&](const http_headers& headers, const std::string& expected) {
+      EXPECT_EQ(result_of(row, headers), is_probe ? if_served("/") : expected);
+    };
+
+    const auto as_visitor = if_served(has_users() && row.role > user_role::read ? "401" : "/");
+    expect({}, as_visitor);
+    expect({bearer("unknown")}, as_visitor);
+    const auto as_eve = if_served(row.has(route::end_users) ? "/eve" : "400");
+    expect({bearer("eve")}, as_eve);
+    expect({{"Cookie", "tokens=x; token=eve"}}, as_eve);
+    expect({bearer("expired")}, if_served("403"));
+    expect({bearer("forged")}, "403");
+    expect({bearer("bug")}, "500");
+    expect({bearer("nameless")}, "500");
+    if (is_probe) continue;
+    expect({{caller_header, "bob"}}, "403");
+    expect({{groups_header, "admins"}, bearer("eve")}, "403");
+  }
+}
+
+TEST_P(RoutesWithHook, KeepTheCredentialsOfUsersFromTheHook) {
+  if (!has_users()) return;
+  const auto& call = rows.front();
+  EXPECT_EQ(result_of(call, {bearer(secret)}), "ann/ann");
+  EXPECT_EQ(result_of(call, {bearer(secret), {caller_header, "bob"}}), "ann/bob");
+  EXPECT_EQ(result_of(call, {bearer(secret + "2"), {caller_header, "bob"}}), "403");
+  EXPECT_EQ(result_of(call, {{"Authorization", "Basic YW5uOndyb25n"}}), "401") << "ann:wrong";
+  node->access.users->replace(user_table::pending(user_role::write));
+  EXPECT_EQ(result_of(call, {bearer(secret)}), "503");
+  server_address.port = server->port();
+  EXPECT_EQ(result_of(call, {bearer("eve")}), "503") << "`admin` has no hook";
+  EXPECT_EQ(hook_calls, 0);
+}
+
+TEST_P(RoutesWithHook, RefuseARetiredSecretIfThereAreUsers) {
+  EXPECT_EQ(result_of(rows.front(), {bearer(generate_secret())}), has_users() ? "401" : "/");
 }
 
 TEST_F(Routes, ServeOnlyInitAndTheStatusBeforeTheFirstView) {

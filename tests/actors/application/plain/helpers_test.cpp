@@ -1,6 +1,8 @@
 // Tests the lifetimes in a handler that is a coroutine: of its helpers, of its results, and its
 // own.
+#include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 #include "tests/actors/application/plain/puppet.hpp"
 
 #include <deque>

@@ -1,5 +1,5 @@
 // Tests that the connections of one HTTP client cannot harm other clients: the shares of the users,
-// and the budgets for unsent responses and for connections without a login. The limits
+// and the budgets for unsent responses and for unfinished heads. The limits
 // are the same with one socket thread and with four.
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/http_server.hpp"
@@ -30,7 +30,7 @@ struct unused_clock final : clock {
   void after(duration, caf::actor, task) override {}
 };
 
-/// Gives 4 MiB for buffers, 128 streams, and 1.6 MiB for the connections without a login.
+/// Gives 4 MiB for buffers, and 1.6 MiB for unfinished heads.
 struct small_memory final : memory_probe {
   memory_sample sample() override { return {.limit = 32u << 20}; }
 };
@@ -72,15 +72,16 @@ struct HttpClientLimits : testing::TestWithParam<unsigned> {
                                                           std::make_shared<metrics>());
     node->access.users->replace(table);
     node->memory = memory;
-    set_process_descriptor_budget({.http_connections = 96, .http_streams = 10'000});
+    set_process_descriptor_budget({.http_connections = 96, .http_handshakes = 96});
     constexpr std::chrono::hours never{1};
-    server->serve(std::bind_front(&HttpClientLimits::handle, this), {never, never, never}, node,
-                  GetParam());
+    server->serve(std::bind_front(&HttpClientLimits::handle, this), {never, never, never, never},
+                  node, GetParam());
   }
   void TearDown() override { set_process_descriptor_budget(usual_descriptors); }
 
   void handle(const http_request& request, const http_reply& reply) {
     if (request.path == "/large") return reply.send({200, std::string(16u << 20, 'x') + "}"});
+    if (request.path == "/page") return reply.send({.body = "", .shared_body = page});
     if (request.path != "/stream") return reply.send({200, "{" + request.client.user + "}"});
     const std::lock_guard lock{mutex};
     if (reply.start_stream({200, "{}", "text/event-stream"}, nullptr)) streams.push_back(reply);
@@ -109,6 +110,8 @@ struct HttpClientLimits : testing::TestWithParam<unsigned> {
   std::shared_ptr<eviction_log> log = std::make_shared<eviction_log>();
   std::shared_ptr<memory_limit> memory =
       std::make_shared<memory_limit>("a", std::make_shared<small_memory>());
+  std::shared_ptr<const std::string> page =
+      std::make_shared<const std::string>(std::string(16u << 20, 'x') + "}");
   std::mutex mutex;
   std::vector<http_reply> streams;
   std::unique_ptr<http_server> server = std::move(*http_server::bind({"127.0.0.1", 0}));
@@ -130,8 +133,8 @@ TEST_P(HttpClientLimits, OneUserCannotTakeAllConnections) {
 
 TEST_P(HttpClientLimits, OneUserCannotTakeAllWatches) {
   EXPECT_THAT(get_until_refused("peek", "/stream").second,
-              HasSubstr("user peek is 90 of this node's 128 watches"));
-  EXPECT_THAT(get("peek"), StartsWith("HTTP/1.1 200")) << "a watch is no connection";
+              HasSubstr("user peek is 51 of this node's 72 watches"));
+  EXPECT_THAT(get("peek"), StartsWith("HTTP/1.1 200")) << "watches leave room for calls";
   EXPECT_THAT(get("shop", "/stream"), StartsWith("HTTP/1.1 200"));
 }
 
@@ -147,9 +150,9 @@ TEST_P(HttpClientLimits, EachUserKeepsAFewConnectionsWhileOthersHoldTheAccount) 
 
 TEST_P(HttpClientLimits, IdleConnectionsLeaveHalfOfThePool) {
   memory_claim others{memory->account(), memory_use::replication};
-  others.set(others.limit() - (2u << 20));
+  others.set(others.limit() - (256u << 10));
   EXPECT_THAT(get_until_refused("peek", "/").second, HasSubstr("while memory is scarce"));
-  EXPECT_GE(memory->account()->left_for(memory_use::replies), 1u << 20);
+  EXPECT_GE(memory->account()->left_for(memory_use::replies), 128u << 10);
 }
 
 TEST_P(HttpClientLimits, AProbeIgnoresAWrongSecret) {
@@ -161,6 +164,11 @@ TEST_P(HttpClientLimits, ClosesUnreadResponsesBeyondTheBudget) {
   for (int i = 0; i < 2; ++i) send("peek", "/large");
   EXPECT_THAT(log->wait(), StartsWith("peek;the unsent responses exceed 4 MiB"));
   EXPECT_THAT(get("shop"), StartsWith("HTTP/1.1 200"));
+}
+
+TEST_P(HttpClientLimits, SlowReadersShareOnePage) {
+  for (int i = 0; i < 4; ++i) send("peek", "/page");
+  for (const auto& each : clients) EXPECT_TRUE(each.read_until("}").ends_with(*page));
 }
 
 TEST_P(HttpClientLimits, UnfinishedUploadsOfOneUserMakeRoomForAnotherUser) {
@@ -187,13 +195,13 @@ TEST_P(HttpClientLimits, ClosesSlowStreamsBeyondTheBudget) {
   EXPECT_EQ(clients.front().read_until("next\r\n"), "4\r\nnext\r\n");
 }
 
-TEST_P(HttpClientLimits, ClosesTheOldestConnectionsWithoutALoginBeyondTheBudget) {
+TEST_P(HttpClientLimits, ClosesTheLargestUnfinishedHeadsBeyondTheBudget) {
   const auto& established = send("shop", "/");
   (void)established.read_until("}");
-  for (int i = 0; i < 20; ++i)
+  for (int i = 0; i < 30; ++i)
     clients.emplace_back(server->port())
         .send("GET / HTTP/1.1\r\nHost: localhost\r\nX: " + std::string(16'000, 'x'));
-  EXPECT_THAT(log->wait(), HasSubstr("the connections without a login exceed 1 MiB"));
+  EXPECT_THAT(log->wait(), HasSubstr("the unfinished requests exceed 1 MiB"));
   EXPECT_THAT(get("ann"), StartsWith("HTTP/1.1 200"));
   established.send("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_THAT(established.read_until("}"), StartsWith("HTTP/1.1 200"));

@@ -198,7 +198,8 @@ TEST_F(HttpConnection, StreamsWithoutChunksToAnHttp10Client) {
   const raw_http client{server->port()};
   client.send("GET /stream HTTP/1.0\r\n\r\n");
   EXPECT_EQ(client.read_until("first"),
-            "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Type: text/event-stream\r\n\r\nfirst");
+            "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Type: text/event-stream\r\n"
+            "Cache-Control: no-store\r\n\r\nfirst");
   const auto reply = stream.get_future().get();
   EXPECT_EQ(reply.write("second"), http_stream_state::open);
   reply.finish();

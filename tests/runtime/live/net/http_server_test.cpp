@@ -4,10 +4,12 @@
 #include "runtime/live/net/http/http_exchange.hpp"
 #include "runtime/live/net/http/http_server.hpp"
 #include "tests/runtime/live/net/raw_http.hpp"
+#include "tests/support/waiting.hpp"
 
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <deque>
 #include <mutex>
 #include <stdexcept>
 #include <sys/resource.h>
@@ -20,19 +22,11 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-/// Raises the limit on open files. Returns true if the server can then keep 1,024 connections.
-bool allow_many_files() {
-  rlimit files{};
-  ::getrlimit(RLIMIT_NOFILE, &files);
-  files.rlim_cur = files.rlim_max;
-  ::setrlimit(RLIMIT_NOFILE, &files);
-  return files.rlim_max >= 4096;
-}
-
 struct HttpServer : testing::Test {
   std::mutex mutex;
   std::vector<http_reply>
       pending_replies;  ///< The pending replies to requests for /later and /late.
+  const descriptor_budget usual_descriptors = process_descriptor_budget();
   std::unique_ptr<http_server> server;
   endpoint where{"127.0.0.1", 0};
 
@@ -42,24 +36,34 @@ struct HttpServer : testing::Test {
     server = std::move(*bound);
     where.port = server->port();
   }
-  void serve() {
-    server->serve([this](const http_request& request, const http_reply& reply) {
-      if (request.path == "/throws") throw std::runtime_error{"x"};
-      if (request.path == "/work")
-        return reply.run_on_worker([] { throw std::runtime_error{"x"}; });
-      if (request.path == "/drops") return reply.set_fallback(long_timeout, {504, "gone"});
-      if (request.path == "/late") {
-        const std::lock_guard lock{mutex};
-        pending_replies.push_back(reply);
-        return reply.set_fallback(milliseconds{1}, {504, "late"});
-      }
-      if (request.path.ends_with("/later")) {
-        const std::lock_guard lock{mutex};
-        return pending_replies.push_back(reply);
-      }
-      reply.send({request.path == "/missing" ? 404 : 200,
-                  request.method + " " + request.path + " " + request.body, "text/plain"});
-    });
+  void TearDown() override { set_process_descriptor_budget(usual_descriptors); }
+
+  /// Serves with room for 64 connections, of which the services' clients may have 45.
+  void serve_few(milliseconds grace) {
+    set_process_descriptor_budget({.http_connections = 64});
+    constexpr std::chrono::hours never{1};
+    serve({never, never, never, grace});
+  }
+  void serve(http_timeouts timeouts = {}) {
+    server->serve(
+        [this](const http_request& request, const http_reply& reply) {
+          if (request.path == "/throws") throw std::runtime_error{"x"};
+          if (request.path == "/work")
+            return reply.run_on_worker([] { throw std::runtime_error{"x"}; });
+          if (request.path == "/drops") return reply.set_fallback(long_timeout, {504, "gone"});
+          if (request.path == "/late") {
+            const std::lock_guard lock{mutex};
+            pending_replies.push_back(reply);
+            return reply.set_fallback(milliseconds{1}, {504, "late"});
+          }
+          if (request.path.ends_with("/later")) {
+            const std::lock_guard lock{mutex};
+            return pending_replies.push_back(reply);
+          }
+          reply.send({request.path == "/missing" ? 404 : 200,
+                      request.method + " " + request.path + " " + request.body, "text/plain"});
+        },
+        timeouts);
   }
   std::size_t waiting() {
     const std::lock_guard lock{mutex};
@@ -95,7 +99,7 @@ TEST_F(HttpServer, AnswersGetPostAndHead) {
   head.send("HEAD /healthz HTTP/1.0\r\n\r\n");
   EXPECT_EQ(head.read_until_closed(),
             "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 13\r\nContent-Type: "
-            "text/plain\r\n\r\n");
+            "text/plain\r\nCache-Control: no-store\r\n\r\n");
 }
 
 TEST_F(HttpServer, RepliesWhenAHandlerThrowsDropsOrDelaysTheReply) {
@@ -121,40 +125,58 @@ TEST_F(HttpServer, RepliesDespiteSlowClientsAndPendingRequests) {
   EXPECT_TRUE(others.front()->read_last_responses().ends_with("at last"));
 }
 
-TEST_F(HttpServer, ClosesTheOldestConnectionAtTheLimit) {
-  if (!allow_many_files()) GTEST_SKIP() << "too few open files are allowed";
-  serve();
-  std::vector<std::unique_ptr<raw_http>> idle;
-  for (int i = 0; i < 1100; ++i) idle.push_back(std::make_unique<raw_http>(where.port));
+TEST_F(HttpServer, ClosesTheLongestIdleConnectionAtTheLimit) {
+  serve_few(milliseconds{0});
+  std::deque<raw_http> silent;
+  for (int i = 0; i < 100; ++i) silent.emplace_back(where.port);
   EXPECT_EQ(status("/healthz"), 200);
-  EXPECT_NE(idle.front()->read_until_closed(), "(silence)");
+  EXPECT_EQ(silent.front().read_until_closed(), "");
 }
 
-// Under overload, the clients' retries once displaced every connection, so that nobody was served.
-TEST_F(HttpServer, NewConnectionsDisplaceEachOtherBeforeAnEstablishedOne) {
-  if (!allow_many_files()) GTEST_SKIP() << "too few open files are allowed";
-  serve();
-  constexpr auto request = "GET /a HTTP/1.1\r\nHost: localhost\r\n\r\n";
-  const raw_http established{where.port};
-  established.send(request);
-  ASSERT_TRUE(established.read_until("GET /a ").starts_with("HTTP/1.1 200"));
+TEST_F(HttpServer, ClosesTheLongestIdleConnectionOfAUserAtItsShare) {
+  serve_few(milliseconds{0});
+  const raw_http of_operator{where.port};
+  of_operator.send("GET /a HTTP/1.1\r\nHost: localhost\r\n\r\n");
+  ASSERT_TRUE(of_operator.read_until("GET /a ").starts_with("HTTP/1.1 200"));
 
-  std::vector<std::unique_ptr<raw_http>> silent;
-  for (int i = 0; i < 1100; ++i) silent.push_back(std::make_unique<raw_http>(where.port));
-  EXPECT_EQ(silent.front()->read_until_closed(), "");
+  std::deque<raw_http> visitors;
+  for (int i = 0; i < 100; ++i) {
+    visitors.emplace_back(where.port).send("GET /api/v1/services/s/e HTTP/1.1\r\nHost: a\r\n\r\n");
+    ASSERT_TRUE(visitors.back().read_until("/s/e ").starts_with("HTTP/1.1 200")) << i;
+  }
+  EXPECT_EQ(visitors.front().read_until_closed(), "");
+  EXPECT_FALSE(of_operator.has_input());
+}
 
-  established.send(request);
-  EXPECT_TRUE(established.read_last_responses().starts_with("HTTP/1.1 200"));
+// An event loop connects all its sockets before it writes to any. Those beyond the limit wait in
+// the backlog, and none is closed for another.
+TEST_F(HttpServer, NewConnectionsDoNotDisplaceEachOther) {
+  serve_few(std::chrono::hours{1});
+  std::deque<raw_http> clients;
+  for (int i = 0; i < 200; ++i) clients.emplace_back(where.port);
+  for (; !clients.empty(); clients.pop_front()) {
+    clients.front().send("POST /x HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    ASSERT_TRUE(clients.front().read_last_responses().starts_with("HTTP/1.1 200"));
+  }
+}
+
+TEST_F(HttpServer, AFloodAtTheApplicationsPortLeavesRoomForAnOperator) {
+  ASSERT_TRUE(server->listen({"127.0.0.1", 0}, http_port::application));
+  serve_few(std::chrono::hours{1});
+  const auto before = open_descriptor_count();
+  std::deque<raw_http> silent;
+  for (int i = 0; i < 100; ++i) silent.emplace_back(server->port(http_port::application));
+  ASSERT_TRUE(test::eventually([&] { return open_descriptor_count() >= before + 100 + 62; }));
+  EXPECT_EQ(status("/api/v1/status"), 200);
 }
 
 TEST_F(HttpServer, ClosesIdleConnectionsBeforeDescriptorsRunOut) {
   rlimit files{};
   ::getrlimit(RLIMIT_NOFILE, &files);
-  const auto usual = process_descriptor_budget();
   const rlimit few{256, files.rlim_max};
   ::setrlimit(RLIMIT_NOFILE, &few);
   set_process_descriptor_budget(*plan_descriptors(few.rlim_cur, {}));
-  serve();
+  serve({.grace = milliseconds{0}});
   const raw_http waiter{where.port};
   waiter.send("GET /later HTTP/1.1\r\nHost: localhost\r\n\r\n");
   while (waiting() < 1) std::this_thread::yield();
@@ -168,18 +190,16 @@ TEST_F(HttpServer, ClosesIdleConnectionsBeforeDescriptorsRunOut) {
   take_pending_replies().front().send({200, "at last"});
   EXPECT_TRUE(waiter.read_last_responses().ends_with("at last"));
   ::setrlimit(RLIMIT_NOFILE, &files);
-  set_process_descriptor_budget(usual);
 }
 
 TEST_F(HttpServer, RejectsRequestsWhenOverloadedButStillServesStatus) {
-  if (!allow_many_files()) GTEST_SKIP() << "too few open files are allowed";
-  serve();
+  serve_few(std::chrono::hours{1});
   std::vector<std::unique_ptr<raw_http>> others;
-  for (int i = 0; i < 1008; ++i) {
+  for (int i = 0; i < 45; ++i) {
     others.push_back(std::make_unique<raw_http>(where.port));
     others.back()->send("POST /api/v1/services/s/later HTTP/1.1\r\nHost: localhost\r\n\r\n");
   }
-  while (waiting() < 1008) std::this_thread::yield();
+  while (waiting() < 45) std::this_thread::yield();
   EXPECT_EQ(call("POST", "/api/v1/services/s/Add")->status, 503);
   EXPECT_EQ(status("/api/v1/services/s/entity/key"), 503);
   EXPECT_EQ(status("/healthz"), 200);
@@ -268,14 +288,14 @@ TEST(ExchangeDriver, TellsTheHandlerThatItWasCutShort) {
   struct : exchange_transport {
     void wake() override {}
     std::size_t unsent_bytes() const override { return 0; }
-    std::optional<http_response> admit_long_lived(bool) override { return std::nullopt; }
+    std::optional<http_response> admit_long_lived() override { return std::nullopt; }
     void send_response(http_response response) override { status = response.status; }
     bool start_stream(http_response) override { return false; }
     void send_chunks(std::string, http_exchange::phase) override {}
     int status = 0;
   } transport;
-  unsent_output_account outputs{nullptr, memory_use::http_responses, &memory_claim::limit, ""};
-  unsent_output_account::holder client{[] {}};
+  buffer_account outputs{nullptr, memory_use::http_responses, &memory_claim::limit, ""};
+  buffer_account::holder client{[] {}};
   exchange_driver driver{transport, outputs, client};
   std::optional<http_reply> pending;
   int disconnects = 0;

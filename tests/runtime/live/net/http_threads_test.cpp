@@ -26,10 +26,11 @@ struct HttpThreads : testing::Test {
 
   HttpThreads() {
     node->ports.threads = std::make_shared<live_thread_clocks>();
-    set_process_descriptor_budget({.http_connections = connections_max, .http_streams = 10});
+    set_process_descriptor_budget({.http_connections = connections_max});
     constexpr std::chrono::hours never{1};
-    server->serve(std::bind_front(&HttpThreads::handle, this), {never, never, never}, node,
-                  threads);
+    constexpr std::chrono::milliseconds no_grace{0};
+    server->serve(std::bind_front(&HttpThreads::handle, this), {never, never, never, no_grace},
+                  node, threads);
   }
   ~HttpThreads() override { set_process_descriptor_budget(usual_descriptors); }
 
@@ -110,22 +111,24 @@ TEST_F(HttpThreads, AFloodWaitsInTheBacklogWhileOneThreadIsStuck) {
 }
 
 TEST_F(HttpThreads, AFurtherConnectionDisplacesTheOldestOneOfAnotherThread) {
-  for (std::size_t i = 0; i < connections_max; ++i) (void)get(connect());
-  for (std::size_t i = 0; i < connections_max; ++i)
-    if (i != 2) (void)get(clients[i]);
-  EXPECT_EQ(get(connect()), "{http_0}");
+  // A request's response may arrive before its connection counts as idle.
+  for (std::size_t i = 0; i < connections_max / 2; ++i) (void)get(connect());
+  for (int round = 0; round < 2; ++round)
+    for (std::size_t i = 0; i < connections_max / 2; ++i)
+      if (i != 2) (void)get(clients[i]);
+  while (clients.size() < connections_max / 4 * 3 + 1) (void)get(connect());
   EXPECT_EQ(clients[2].read_until_closed(), "");
-  EXPECT_EQ(get(clients[0]), "{http_0}");
+  EXPECT_THAT(get(clients[connections_max / 2 - 1]), testing::StartsWith("{http_"));
 }
 
-TEST_F(HttpThreads, ConcurrentStreamsDoNotExceedTheLimit) {
+TEST_F(HttpThreads, ConcurrentStreamsDoNotExceedTheShare) {
   for (int i = 0; i < 40; ++i) connect();
   for (const auto& each : clients) each.send("GET /stream HTTP/1.0\r\n\r\n");
   EXPECT_EQ(std::ranges::count_if(clients,
                                   [](const raw_http& each) {
                                     return each.read_until("}").starts_with("HTTP/1.1 200");
                                   }),
-            10);
+            36);
 }
 
 TEST_F(HttpThreads, AllThreadsFinishTheirResponsesWhenTheServerStops) {

@@ -242,8 +242,8 @@ TEST_F(RequestParsing, RejectsUnsupportedAndMalformedRequests) {
   EXPECT_EQ(rejection_status("PUT / HTTP/1.1\r\n"), 405);
   EXPECT_EQ(rejection_status("OPTIONS / HTTP/1.1\r\n\r\n"), 405);
   EXPECT_EQ(rejection_status("hello\r\n"), 400);
-  EXPECT_EQ(rejection_status("GET x HTTP/1.1\r\n"), 400);
-  EXPECT_EQ(rejection_status("GET /%4 HTTP/1.1\r\n"), 400);
+  EXPECT_EQ(rejection_status("GET x HTTP/1.1\r\n\r\n"), 400);
+  EXPECT_EQ(rejection_status("GET /%4 HTTP/1.1\r\n\r\n"), 400);
   EXPECT_EQ(rejection_status("GET http://user@h/ HTTP/1.1\r\n\r\n"), 400);
   EXPECT_EQ(rejection_status("GET / HTTP/1.1\r\n(: b\r\n\r\n"), 400);
   EXPECT_EQ(rejection_status("GET /a b HTTP/1.1\r\n"), 400);

@@ -1,0 +1,95 @@
+#include "runtime/live/net/http/end_user_login.hpp"
+
+#include <understudy/authenticate.hpp>
+
+#include "runtime/core/records/key_hash.hpp"
+#include "runtime/node/crashes/parking.hpp"
+#include "runtime/node/settings/user_directory.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace understudy {
+
+namespace {
+
+std::string_view without_leading_spaces(std::string_view text) {
+  return text.substr(std::min(text.find_first_not_of(' '), text.size()));
+}
+
+/// Names the hook's run for `request`. The key is a hash of the client's credential, so that a
+/// crash parks only that credential, and no report shows it.
+running_work work_of_authenticate(const http_request& request) {
+  const request_headers headers{request};
+  std::string credential{headers.get("Authorization").value_or("")};
+  credential.append("\n").append(headers.get("Cookie").value_or(""));
+  return running_work::of_request("authenticate", fmt::format("{:016x}", key_hash(credential)),
+                                  sender_id_of({}, request.peer));
+}
+
+/// Returns the response to `request` after the hook has thrown an exception for `cause`.
+http_response refusal_by_hook(const node_context& node, const http_request& request,
+                              const rejection& cause) {
+  const auto& users = *node.access.users;
+  if (cause.reason == message::Reason::FORBIDDEN || cause.reason == message::Reason::FAILED) {
+    users.report(denial::login_failed, "http", request.peer);
+    return http_failure(403, "rejected", "forbidden", cause.text, cause.code);
+  }
+  if (cause.reason == message::Reason::UNAVAILABLE) {
+    auto response = http_failure(503, "rejected", "unavailable", cause.text);
+    response.has_application_text = true;
+    return response;
+  }
+  users.report_failed_hook(request.peer, cause.text);
+  return http_failure(500, "rejected", "internalError", "authenticate has thrown an exception");
+}
+
+}  // namespace
+
+std::optional<std::string_view> request_headers::get(std::string_view name) const {
+  const auto found = request_.headers.find(name);
+  if (found == request_.headers.end()) return std::nullopt;
+  return found->second;
+}
+
+std::optional<std::string_view> request_headers::bearer_token() const {
+  constexpr std::string_view scheme = "Bearer ";
+  const auto value = get("Authorization").value_or("");
+  if (!equals_ignoring_case(value.substr(0, scheme.size()), scheme)) return std::nullopt;
+  return without_leading_spaces(value.substr(scheme.size()));
+}
+
+std::optional<std::string_view> request_headers::cookie(std::string_view name) const {
+  // The header has the form "NAME=VALUE; NAME=VALUE".
+  for (auto rest = get("Cookie").value_or(""); !rest.empty();) {
+    const auto end = std::min(rest.find(';'), rest.size());
+    const auto pair = without_leading_spaces(rest.substr(0, end));
+    if (pair.starts_with(name) && pair.substr(name.size()).starts_with('='))
+      return pair.substr(name.size() + 1);
+    rest.remove_prefix(std::min(end + 1, rest.size()));
+  }
+  return std::nullopt;
+}
+
+std::optional<http_response> identify_end_user(const node_context& node, http_request& request) {
+  const auto work = work_of_authenticate(request);
+  if (const auto parked = check_parked(node, work))
+    return parked->reason == message::Reason::PARKED
+               ? http_failure(500, "rejected", "parked", parked->text())
+               : http_failure(503, "rejected", "overloaded", parked->text());
+
+  try {
+    const work_scope blamed{*node.ports.crash_recorder, work};
+    auto user = node.access.authenticate(request_headers{request});
+    if (!user) return std::nullopt;
+    if (const auto valid = validate_principal(*user); !valid)
+      throw std::invalid_argument{"it has returned an invalid principal: " + valid.error().text};
+    request.end_user = std::move(user);
+    return std::nullopt;
+  } catch (...) {
+    return refusal_by_hook(node, request, rejection_from_exception());
+  }
+}
+
+}  // namespace understudy

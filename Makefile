@@ -24,8 +24,9 @@ RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libc
   libboost-dev libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
   libnl-route-3-dev libmimalloc-dev libssl-dev libcurl4-openssl-dev libjs-chart.js redis-tools
 BALANCE_PACKAGES = libldns-dev
+CHAT_PACKAGES = libjwt-dev
 EMBEDDED_PACKAGES = libcpp-httplib-dev
-TEST_PACKAGES = $(RUN_PACKAGES) $(BALANCE_PACKAGES) $(EMBEDDED_PACKAGES) \
+TEST_PACKAGES = $(RUN_PACKAGES) $(BALANCE_PACKAGES) $(CHAT_PACKAGES) $(EMBEDDED_PACKAGES) \
   libgtest-dev libgmock-dev libhiredis-dev bind9-dnsutils curl iproute2 openssl python3 redis-server
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
 SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver clang clang-format doxygen iputils-ping libcap2-bin \
@@ -51,7 +52,7 @@ endif
 
 # Ninja and ctest use all cores. Two targets side by side would share apt and a build directory.
 .NOTPARALLEL:
-.PHONY: help deps configured programs-configured balance-configured embedded-configured build run demo install package check-deploy check-upgrade $(PROGRAMS) test test-system soak swarm docs sanitize sanitize-address sanitize-thread fuzz mutants benchmarks bench format tidy clean
+.PHONY: help deps configured programs-configured balance-configured chat-configured embedded-configured build run demo install package check-deploy check-upgrade $(PROGRAMS) test test-system soak swarm docs sanitize sanitize-address sanitize-thread fuzz mutants benchmarks bench format tidy clean
 
 help:
 	@echo "make run       build kv and start three nodes on this machine, with PATTERN=$(PATTERN)"
@@ -93,10 +94,14 @@ programs-configured:
 	@cmake/install-packages.sh $(RUN_PACKAGES)
 	@$(is_configured) || { $(call configure,OFF,OFF); }
 
-# These two programs each need a library that no other program needs. Adding one to the build recompiles nothing else.
+# These programs each need a library that no other program needs. Adding one to the build recompiles nothing else.
 balance-configured: programs-configured
 	@cmake/install-packages.sh $(BALANCE_PACKAGES)
 	@$(call has_setting,UNDERSTUDY_DNS,ON) || { $(call run_cmake,-DUNDERSTUDY_DNS=ON); }
+
+chat-configured: programs-configured
+	@cmake/install-packages.sh $(CHAT_PACKAGES)
+	@$(call has_setting,LIBJWT_FOUND,1) || { $(call run_cmake); }
 
 embedded-configured: programs-configured
 	@cmake/install-packages.sh $(EMBEDDED_PACKAGES)
@@ -104,7 +109,8 @@ embedded-configured: programs-configured
 
 configured:
 	@cmake/install-packages.sh $(TEST_PACKAGES)
-	@$(is_configured) && $(call has_setting,UNDERSTUDY_TESTS,ON) && $(call has_setting,UNDERSTUDY_WERROR,$(WERROR)) || \
+	@$(is_configured) && $(call has_setting,UNDERSTUDY_TESTS,ON) && $(call has_setting,UNDERSTUDY_WERROR,$(WERROR)) && \
+	  $(call has_setting,LIBJWT_FOUND,1) || \
 	  { $(call configure,ON,$(WERROR)); }
 
 build: configured
@@ -115,6 +121,7 @@ $(PROGRAMS): programs-configured
 	@[ -e $(OUT)/bin/$@ ] || echo "building $@: 5 to 8 minutes on two cores if it is the first program"
 	@$(compile) --target $@
 balance: balance-configured
+chat: chat-configured
 embedded: embedded-configured
 
 run: kv

@@ -16,3 +16,6 @@ struct Here {}               # Keeps the caller in the room for 15 seconds.
 struct Leave { name @0 :Text; }
 struct Who {}
 struct Names { names @0 :List(Text); }
+
+struct LogIn { name @0 :Text; }
+struct Token { token @0 :Text; }

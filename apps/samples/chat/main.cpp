@@ -1,15 +1,34 @@
 #include <understudy/app.hpp>
+#include <understudy/config_reader.hpp>
 
 #include "apps/samples/chat/chat.hpp"
 #include "apps/samples/chat/embedded_file.hpp"
+#include "apps/samples/chat/login.hpp"
 
-understudy::app chat_app() {
-  return {.name = "chat",
-          .services = {understudy::service{"chat"}.add<chat_rooms::room>("room")},
-          .actors = {understudy::on_each_connection<chat_rooms::guest>("lines")},
-          .pages = {{"/chat", {"text/html", std::string{embedded_file("chat.html")}}}}};
+namespace us = understudy;
+
+/// Returns the `key` of the table `[login]`, or an empty string if there is no such table.
+std::string read_key(const us::toml_reader& file) {
+  const auto login = file.table("login");
+  if (!login) return {};
+  login->allow_only({"key"});
+  const auto key = login->with_variables().string("key");
+  if (key.size() < 32) login->fail("key", "must have at least 32 bytes");
+  return key;
 }
 
 int main(int argc, char** argv) {
-  return understudy::main(argc, argv, chat_app);
+  const us::page page{"text/html", std::string{embedded_file("chat.html")}};
+  std::string key;  // The first app reads it, and each node gets a later app.
+  return us::main(argc, argv, [&] {
+    return us::app{
+        .name = "chat",
+        .services = {us::service{"chat"}.add<chat_rooms::room>("room")},
+        .actors = {us::on_each_node<chat_rooms::reception>("reception", key),
+                   us::on_each_connection<chat_rooms::guest>("lines")},
+        .pages = {{"/", page}, {"/chat", page}},
+        .authenticate = [key](auto& headers) { return chat_rooms::authenticate(headers, key); },
+        .config_tables = {"login"},
+        .read_config = [&key](auto& file, auto&) { key = read_key(file); }};
+  });
 }

@@ -1,0 +1,77 @@
+#pragma once
+/// The chat's logins: JSON Web Tokens (RFC 7519) that all nodes sign and check with one key.
+
+#include <understudy/app.hpp>
+
+#include <jwt.h>
+
+#include <chrono>
+#include <cstdlib>
+#include <memory>
+
+#include "apps/samples/chat/chat.capnp.h"
+
+namespace chat_rooms {
+
+namespace us = understudy;
+
+using token_ptr = std::unique_ptr<jwt_t, decltype(&jwt_free)>;
+using std::chrono::system_clock;
+
+inline const unsigned char* bytes_of(const std::string& key) {
+  return reinterpret_cast<const unsigned char*>(key.data());
+}
+
+/// Returns a token for the user `name` that is valid for `lifetime`.
+inline std::string sign(const char* name, std::chrono::seconds lifetime, const std::string& key) {
+  jwt_t* created = nullptr;
+  if (jwt_new(&created) != 0) throw std::bad_alloc{};
+  const token_ptr token{created, jwt_free};
+  jwt_add_grant(created, "sub", name);
+  jwt_add_grant_int(created, "exp", system_clock::to_time_t(system_clock::now() + lifetime));
+  jwt_set_alg(created, JWT_ALG_HS256, bytes_of(key), static_cast<int>(key.size()));
+  const std::unique_ptr<char, decltype(&std::free)> text{jwt_encode_str(created), std::free};
+  if (!text) throw std::bad_alloc{};
+  return text.get();
+}
+
+/// Returns the user of the token `text`. The node checks the time of expiry.
+inline us::principal verify(const std::string& text, const std::string& key) {
+  jwt_t* decoded = nullptr;
+  const int error = jwt_decode(&decoded, text.c_str(), bytes_of(key), static_cast<int>(key.size()));
+  const token_ptr token{decoded, jwt_free};
+  // The token names its own algorithm, which may be "none".
+  const bool is_signed = error == 0 && jwt_get_alg(decoded) == JWT_ALG_HS256;
+  const char* name = is_signed ? jwt_get_grant(decoded, "sub") : nullptr;
+  if (name == nullptr) throw us::forbidden{"the token is invalid; log in again", "invalid_token"};
+  return {.name = name, .expires_at = system_clock::from_time_t(jwt_get_grant_int(decoded, "exp"))};
+}
+
+/// Takes the token from a header, or from a cookie, because a browser's EventSource sets no header.
+inline std::optional<us::principal> authenticate(const us::request_headers& headers,
+                                                 const std::string& key) {
+  auto token = headers.bearer_token();
+  if (!token) token = headers.cookie("token");
+  if (!token || key.empty()) return std::nullopt;
+  return verify(std::string{*token}, key);
+}
+
+/// Gives anybody a token for any name. A real site checks a password here, in a job, or leaves the
+/// tokens to an identity provider.
+struct reception : us::actor {
+  using requests = us::list<LogIn>;
+  std::string key;
+
+  explicit reception(std::string own_key) : key(std::move(own_key)) {}
+
+  void on(LogIn::Reader login, Token::Builder out) {
+    if (key.empty()) throw us::rejected{"this chat has no logins; set key in [login]"};
+    const std::string_view name = login.getName().cStr();
+    const auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0; };
+    if (name.empty() || name.size() > 32 || !std::ranges::all_of(name, is_plain))
+      throw us::rejected{"a name has 1 to 32 letters and digits"};
+    out.setToken(sign(login.getName().cStr(), std::chrono::hours{1}, key));
+  }
+};
+
+}  // namespace chat_rooms

@@ -48,7 +48,7 @@ class Options(unittest.TestCase):
         self.assertEqual(os.listdir(self.directory), ["orders.toml"], words)
 
     def test_every_action_refuses_foreign_options_and_empty_values(self):
-        for program, count in ((PROGRAM, 45), (GUARD, 16)):
+        for program, count in ((PROGRAM, 46), (GUARD, 16)):
             table = dict(actions_of(program))
             self.assertEqual(len(table), count)
             known = {name: takes_value for options in table.values() for name, takes_value in options.items()}

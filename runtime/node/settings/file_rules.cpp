@@ -23,7 +23,8 @@ file_step next_file_step(const file_facts& file, const running_facts& node) {
       return has_started_with_file ? file_step::restart : file_step::report_refusal;
     const bool runs_file =
         has_started_with_file || (!file.differs_in_start_keys && !node.needs_restart);
-    if (!runs_file) return file_step::report_refusal;
+    if (!runs_file)
+      return file.equals_stored_settings ? file_step::restart : file_step::report_refusal;
     return node.has_started ? file_step::commit : file_step::await_start;
   }
 

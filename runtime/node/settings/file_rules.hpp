@@ -71,6 +71,7 @@ settings_source choose_source(const file_facts& file);
 /// | has failed                                 | a database that is missing   | report_refusal  |
 /// | is new and refused, but runs               | a node has left meanwhile    | restart         |
 /// | is new and refused                         | a typing error               | report_refusal  |
+/// | is new and stored, but does not run        | refused, and then applied    | restart         |
 /// | is new, and does not run                   | it was refused at the start  | report_refusal  |
 /// | is new, and the start has not finished     | an actor that fails          | await_start     |
 /// | is new                                     | a rollout or a rollback      | commit          |

@@ -67,6 +67,7 @@ TEST(FileRules, CommitOnlyAFileWithWhichTheNodeHasStarted) {
 TEST(FileRules, RestartANodeOnlyForTheSettingsOfItsOwnFile) {
   const running_facts outdated{.needs_restart = true, .has_started = true};
   EXPECT_EQ(next_file_step({file_age::recorded, "", true}, outdated), file_step::restart);
+  EXPECT_EQ(next_file_step({file_age::is_new, "", true}, outdated), file_step::restart);
   EXPECT_EQ(next_file_step({file_age::recorded, "", false}, outdated), file_step::none);
 }
 

@@ -193,7 +193,7 @@ request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
     } catch (...) {  // The handler reports the invalid request.
     }
   }
-  return {.user = request_flow::user_of(access.user_name()),
+  return {.user = request_flow::user_of(access.share_name()),
           .flow = static_cast<std::uint32_t>(counted_type_of(target)),
           .subflow = static_cast<std::uint16_t>(subflow),
           .caller = caller,

@@ -260,6 +260,8 @@ class actor : public understudy::caller {
   /// `co_await`, and in the callbacks of the calls, jobs and timers that the handler starts. The
   /// name is empty for a visitor, for the program itself, and outside any request. A call acts for
   /// this caller only with the option `{.on_behalf_of = caller()}`.
+  /// @warning An awaitable of your own, such as a lock, may resume a coroutine inside another
+  ///   request, whose caller then shows. Copy the result before such a `co_await`.
   principal caller() const;
   /// Returns the time of the node's monotonic clock, which is virtual in a simulation.
   time_point now() const;

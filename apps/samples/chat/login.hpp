@@ -5,6 +5,7 @@
 
 #include <jwt.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdlib>
 #include <memory>
@@ -44,7 +45,10 @@ inline us::principal verify(const std::string& text, const std::string& key) {
   const bool is_signed = error == 0 && jwt_get_alg(decoded) == JWT_ALG_HS256;
   const char* name = is_signed ? jwt_get_grant(decoded, "sub") : nullptr;
   if (name == nullptr) throw us::forbidden{"the token is invalid; log in again", "invalid_token"};
-  return {.name = name, .expires_at = system_clock::from_time_t(jwt_get_grant_int(decoded, "exp"))};
+  // The clock ends in the year 2262, and some tokens last until 9999.
+  const long last = system_clock::to_time_t(system_clock::time_point::max());
+  const long expiry = std::min(jwt_get_grant_int(decoded, "exp"), last);
+  return {.name = name, .expires_at = system_clock::from_time_t(expiry)};
 }
 
 /// Takes the token from a header, or from a cookie, because a browser's EventSource sets no header.

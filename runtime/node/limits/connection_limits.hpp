@@ -55,6 +55,8 @@ class user_shares {
   result<ticket> acquire(const std::string& name, user_role role, std::size_t share_max = SIZE_MAX);
   /// Returns the number of occupied slots.
   std::size_t size() const { return total_; }
+  /// Returns true if the user `name` occupies a slot.
+  bool contains(const std::string& name) const { return counts_.contains(name); }
 
  private:
   std::size_t capacity_;

@@ -24,6 +24,9 @@ running_work work_of_authenticate(const http_request& request) {
   const request_headers headers{request};
   std::string credential{headers.get("Authorization").value_or("")};
   credential.append("\n").append(headers.get("Cookie").value_or(""));
+  // Without these two, the credential may be in any header, such as X-Api-Key.
+  if (credential == "\n")
+    for (const auto& [name, value] : request.headers) credential.append(name).append(value);
   return running_work::of_request("authenticate", fmt::format("{:016x}", key_hash(credential)),
                                   sender_id_of({}, request.peer));
 }

@@ -58,7 +58,7 @@ bool http_connection_table::make_room(http_port port) {
 
   // Begin before the table is full, or idle connections would leave no share for a new user.
   if (size() >= connections_max_ - connections_max_ / 4 || strangers() >= strangers_max)
-    close_longest_idle();
+    close_oldest(idle);
 
   // The last places belong to `admin`, so that a flood at `http` keeps no operator out.
   const auto at_port = [port](std::size_t limit) {
@@ -98,9 +98,13 @@ std::optional<http_response> http_connection_table::claim_share(handle connectio
   if (connection->state == closed) return std::nullopt;  // admit_request() refuses it.
   connection->share.reset();
   const auto share_max = user_connections_max(*account_, idle_bytes_);
+  // A user without any connection takes a place from the others, even from a slow upload.
+  const auto close_one = [&] {
+    if (connection_shares_.contains(name)) return close_oldest(idle, &name);
+    return close_oldest(idle) || close_oldest(uploading);
+  };
   auto acquired = connection_shares_.acquire(name, role, share_max);
-  while (!acquired && close_longest_idle(&name))
-    acquired = connection_shares_.acquire(name, role, share_max);
+  while (!acquired && close_one()) acquired = connection_shares_.acquire(name, role, share_max);
   if (!acquired) return overloaded_response(acquired.error().text);
   connection->share = std::move(*acquired);
   connection->role = role;
@@ -224,9 +228,9 @@ void http_connection_table::close(handle connection) {
   connection->closer();
 }
 
-bool http_connection_table::close_longest_idle(const std::string* user) {
+bool http_connection_table::close_oldest(phase state, const std::string* user) {
   const auto safe_since = std::chrono::steady_clock::now() - grace_;
-  auto& waiting = entries_[idle];
+  auto& waiting = entries_[state];
   for (auto at = waiting.begin(); at != waiting.end() && at->since <= safe_since; ++at) {
     if (user != nullptr && (!at->share || *at->share != *user)) continue;
     close(at);

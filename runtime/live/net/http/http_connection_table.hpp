@@ -89,9 +89,9 @@ class http_connection_table {
   std::size_t body_limit(const http_request& request) const;
   void move(handle connection, phase state, std::size_t body_bytes = 0);
   void close(handle connection);
-  /// Looks only at the connections of `user`, unless that is null. Returns false if all idle
-  /// connections are within their grace period.
-  bool close_longest_idle(const std::string* user = nullptr);
+  /// Looks only at the connections of `user`, unless that is null. Returns false if all
+  /// connections in `state` are within their grace period.
+  bool close_oldest(phase state, const std::string* user = nullptr);
   /// Returns false unless another user has more than twice the uploads of the user of `connection`.
   bool evict_upload_of_other_user(handle connection, std::size_t limit);
   static std::string_view user_of(const entry& connection);

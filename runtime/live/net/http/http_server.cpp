@@ -54,7 +54,7 @@ struct http_shared_state {
   std::atomic<bool> stopping{false};
   node_ptr node;  ///< May be null.
   std::optional<http_connection_table> table;
-  std::optional<buffer_account> heads;  ///< The heads that have not arrived in one piece.
+  std::optional<buffer_account> heads;  ///< The heads of the unfinished requests.
   std::optional<buffer_account> outputs;
 
   /// Returns the kind of the port of a listener, or of a client's connection.
@@ -402,8 +402,11 @@ class http_connection final : private exchange_transport {
 
   /// Advances through as many stages as the input and the output allow.
   void take_turn() {
+    const bool was_idle = stage_ == stage::idle;
     if (stage_ == stage::fresh || stage_ == stage::idle) await_request();
     if (stage_ == stage::reading) read_request();
+    // A head that has begun to arrive gets a new grace period, but only one.
+    if (was_idle && stage_ == stage::reading && !parser_->has_head) table_.end_request(entry_);
     if (stage_ == stage::responding) respond();
     if (stage_ == stage::lingering && has_waited_enough()) socket_.close();
 
@@ -440,7 +443,10 @@ class http_connection final : private exchange_transport {
     // Check the client as soon as the head is complete, so that a stranger can upload nothing.
     if (!parsed.has_head) {
       const bool is_admissible = parsed.parse_head(rest);
-      count_head(is_admissible ? 0 : head_bytes_ + socket_.input.size());
+      // The table counts enough for a complete head of the usual size.
+      constexpr std::size_t usual_head_bytes = 1u << 10;
+      const auto bytes = head_bytes_ + socket_.input.size() - rest.size();
+      count_head(is_admissible && bytes <= usual_head_bytes ? 0 : bytes);
       if (auto refusal = is_admissible ? admit_head(parsed) : std::nullopt) {
         refuse(std::move(*refusal));
         return;
@@ -477,8 +483,7 @@ class http_connection final : private exchange_transport {
     if (socket_.now() >= deadline_) refuse(http_error(408, "timed out waiting for the request"));
   }
 
-  /// Accounts for the `bytes` of an unfinished head. Most heads arrive at once, and are not
-  /// counted.
+  /// Accounts for the `bytes` of the head of an unfinished request.
   void count_head(std::size_t bytes) {
     if (bytes == head_bytes_) return;
     head_bytes_ = bytes;
@@ -562,6 +567,7 @@ class http_connection final : private exchange_transport {
   void call_handler() {
     stage_ = stage::responding;
     const auto parsed = std::move(parser_);
+    count_head(0);
 
     // A refusal of the head or the body has waited until now, and precedes the limit on requests.
     if (!refusal_) refusal_ = table_.admit_request(entry_, parsed->request);
@@ -659,7 +665,7 @@ class http_connection final : private exchange_transport {
   client_socket socket_;
   stage stage_ = stage::fresh;
   time_point deadline_;         ///< The end of the current wait.
-  std::size_t head_bytes_ = 0;  ///< The input of an unfinished head.
+  std::size_t head_bytes_ = 0;  ///< See count_head().
   buffer_account::holder head_;
   buffer_account::holder output_;  ///< Also names the share that the connection uses.
   bool has_share_ = false;

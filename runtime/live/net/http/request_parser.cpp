@@ -263,10 +263,11 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
   void on_field_impl(beast::field id, text name, text field_value, error_code&) override {
     if (has_head) return;  // A trailer.
 
-    // Join the values of a repeated header with commas (RFC 9110, 5.3).
+    // Join the values of a repeated header with commas (RFC 9110, 5.3), and cookies as RFC 9113
+    // does.
     const std::string_view value{field_value.data(), field_value.size()};
     const auto [at, is_new] = request.headers.try_emplace({name.data(), name.size()}, value);
-    if (!is_new) at->second.append(", ").append(value);
+    if (!is_new) at->second.append(id == beast::field::cookie ? "; " : ", ").append(value);
 
     // Exactly one header may frame the body, or a proxy could see the request end elsewhere.
     const bool is_encoding = id == beast::field::transfer_encoding;

@@ -2,6 +2,7 @@
 // and the budgets for unsent responses and for unfinished heads. The limits
 // are the same with one socket thread and with four.
 #include "runtime/live/net/descriptor_budget.hpp"
+#include "runtime/live/net/http/http_connection_table.hpp"
 #include "runtime/live/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/connection_limits.hpp"
@@ -205,6 +206,35 @@ TEST_P(HttpClientLimits, ClosesTheLargestUnfinishedHeadsBeyondTheBudget) {
   EXPECT_THAT(get("ann"), StartsWith("HTTP/1.1 200"));
   established.send("GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_THAT(established.read_until("}"), StartsWith("HTTP/1.1 200"));
+}
+
+TEST_P(HttpClientLimits, CountsALargeHeadUntilItsBodyHasArrived) {
+  for (int i = 0; i < 30; ++i)
+    clients.emplace_back(server->port())
+        .send("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\nAuthorization: Bearer " +
+              secret_of("shop") + "\r\nX: " + std::string(16'000, 'x') + "\r\n\r\n{");
+  EXPECT_THAT(log->wait(), HasSubstr("the unfinished requests exceed 1 MiB"));
+}
+
+TEST(ConnectionTable, GivesANewUserThePlaceOfASlowUpload) {
+  const auto usual = process_descriptor_budget();
+  set_process_descriptor_budget({.http_connections = 16});
+  http_connection_table table{nullptr, /*grace=*/{}};
+  set_process_descriptor_budget(usual);
+
+  int closed = 0;
+  std::vector<http_connection_table::handle> connections;
+  const auto upload_as = [&](const std::string& name) {
+    const auto added = connections.emplace_back(table.add([&closed] { ++closed; }, false));
+    (void)table.admit_body(added, {"POST", "/", "{"}, std::chrono::hours{1});
+    return !table.claim_share(added, name, user_role::write);
+  };
+  for (int user = 0; user < 15; ++user) ASSERT_TRUE(upload_as(std::to_string(user)));
+  EXPECT_EQ(closed, 0);
+  EXPECT_TRUE(upload_as("ann"));
+  EXPECT_EQ(closed, 1);
+  EXPECT_FALSE(upload_as("ann")) << "a user who has a place takes no further one";
+  for (const auto each : connections) table.remove(each);
 }
 
 TEST(UserShares, ReserveSlotsForOperatorsAndReuseFreedSlots) {

@@ -282,6 +282,8 @@ TEST_F(RequestParsing, JoinsAFewRepeatedHeaders) {
   const auto got = read("GET / HTTP/1.1\r\nA: 1\r\na: 2\r\nTE: x\r\nTE: y\r\n\r\n");
   EXPECT_EQ(got.headers.at("A"), "1, 2");
   EXPECT_EQ(got.headers.at("TE"), "x, y");
+  EXPECT_EQ(read("GET / HTTP/1.1\r\nCookie: a=1\r\nCookie: b=2\r\n\r\n").headers.at("Cookie"),
+            "a=1; b=2");
   std::string many = "GET / HTTP/1.1\r\n";
   for (int i = 0; i < 99; ++i) many += "TE: x\r\n";
   EXPECT_EQ(rejection_status(many + "\r\n"), 400);

@@ -10,6 +10,7 @@
 /// it, and c rejects a call if one of those has run. For this, reads among writes are logged too.
 
 #include "actors/client/gateway.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/node_actor.hpp"
 
@@ -161,17 +162,13 @@ class ordered_calls {
 
   /// All calls share one timer, which visits them at most ten times per heartbeat.
   void wake_by(time_point due) {
-    if (due >= wake_at_) return;
-    wake_at_ = due;
+    if (!alarm_.bring_forward(due)) return;
     const auto delay = std::max<duration>(due - host_.now(), host_.node().timing.heartbeat / 10);
-    host_.after(delay, [this, due] {
-      if (wake_at_ == due) reject_expired();  // Otherwise an earlier timer has replaced this one.
-    });
+    host_.after(delay, alarm_.arm([this] { reject_expired(); }));
   }
 
   /// Rejects the waiting calls whose deadline has passed, and sets the timer for the others.
   void reject_expired() {
-    wake_at_ = time_point::max();
     const auto now = host_.now();
     auto next = time_point::max();
     for (auto& [order, each] : sequences_) {
@@ -191,7 +188,7 @@ class ordered_calls {
   std::chrono::milliseconds usual_timeout_ = host_.node().timing.request_timeout;
   std::map<std::uint64_t, sequence> sequences_;
   std::vector<std::uint64_t> due_;
-  time_point wake_at_ = time_point::max();
+  alarm_timer alarm_;
   memory_claim memory_{&host_.node(), memory_use::waiting_requests};
 };
 

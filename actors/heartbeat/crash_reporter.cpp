@@ -10,6 +10,7 @@
 #include "actors/heartbeat/crash_reporter.hpp"
 
 #include "runtime/core/records/key_hash.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/crashes/parking.hpp"
@@ -216,10 +217,8 @@ class crash_reporter final : public node_actor {
   /// Removes expired crashes once per second. A handler's pause ends by its time, with or without
   /// this timer, which only updates the reports and the file, and frees the memory.
   void schedule_expiry() {
-    if (ledger().pauses()->empty() || is_expiry_scheduled_) return;
-    is_expiry_scheduled_ = true;
-    after(1s, [this] {
-      is_expiry_scheduled_ = false;
+    if (ledger().pauses()->empty()) return;
+    expiry_timer_.start_unless_running(*this, 1s, [this] {
       if (ledger().expire(now())) store_ledger();
       report_parked_handlers();
     });
@@ -232,7 +231,7 @@ class crash_reporter final : public node_actor {
   std::uint64_t nonce_ = 0;             ///< Identifies the current round of sending.
   std::set<node_id> informed_;          ///< The nodes that have confirmed that round.
   std::set<node_id> heard_{node().id};  ///< The nodes whose busy heartbeats this node accepts.
-  bool is_expiry_scheduled_ = false;
+  timer expiry_timer_;
   std::vector<caf::actor_addr> watchers_;
   /// The crash_record::incarnation of the crash that was last logged, by parked handler.
   std::map<std::string, std::uint64_t> parked_handlers_;

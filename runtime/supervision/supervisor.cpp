@@ -10,9 +10,6 @@
 // A failure leads to a restart after a backoff, of the child alone (restart_one()) or with all
 // later children (restart_group()). After too many failures, the supervisor *escalates*: it stops
 // all children, and fails itself.
-//
-// Timers cannot be cancelled. Each one remembers a *generation*, a counter that changes when its
-// plan becomes obsolete, and does nothing if the counter has moved on.
 #include "runtime/supervision/supervisor.hpp"
 
 #include "runtime/supervision/restart_report.hpp"
@@ -125,7 +122,7 @@ bool supervisor::start(std::size_t index) {
     return false;
   }
 
-  ++entry.generation;
+  entry.transition_timer.cancel();
   entry.state = phase::running;
   register_started(entry);
   monitor(entry.actor);
@@ -179,7 +176,7 @@ void supervisor::on_down(const caf::down_msg& down) {
 /// Decides whether the end of a child was intended or a failure.
 void supervisor::on_child_ended(std::size_t index, const caf::error& reason) {
   auto& entry = children_[index];
-  ++entry.generation;
+  entry.transition_timer.cancel();
   const auto delay = std::exchange(entry.replacement_delay, std::nullopt);
   // A child that has run for a whole window starts with a new streak of failures, even if it has
   // ended cleanly. After replace_child(), which sets `delay`, the streak is up to date already.
@@ -245,11 +242,8 @@ bool supervisor::is_isolated(const child& entry) const {
 }
 
 void supervisor::restart_one(std::size_t index, duration delay) {
-  after(delay, [this, index, generation = children_[index].generation] {
-    // The timer is obsolete if the child has been started in another way meanwhile.
-    const auto& entry = children_[index];
-    const bool is_still_waiting = entry.state == phase::waiting && entry.generation == generation;
-    if (is_still_waiting && !shutting_down_) start(index);
+  children_[index].transition_timer.restart(*this, delay, [this, index] {
+    if (children_[index].state == phase::waiting && !shutting_down_) start(index);
   });
 }
 
@@ -258,7 +252,7 @@ void supervisor::restart_group(std::size_t first, duration delay) {
   // Another group may be stopping already. The two merge, and a pending restart is cancelled.
   stop_from_ = std::min(stop_from_, first);
   restart_delay_ = delay;
-  ++group_generation_;
+  group_restart_timer_.cancel();
   stop_next();
 }
 
@@ -272,7 +266,7 @@ void supervisor::stop_all(caf::error reason) {
   if (shutting_down_) return;
   shutting_down_ = true;
   exit_reason_ = std::move(reason);
-  ++group_generation_;
+  group_restart_timer_.cancel();
   stop_from_ = 0;
 
   for (std::size_t index = 0; index < children_.size(); ++index) {
@@ -301,9 +295,7 @@ void supervisor::stop_next() {
   // All have stopped, which completes either the shutdown or the first half of a group restart.
   const auto first = std::exchange(stop_from_, no_child);
   if (shutting_down_) return quit(exit_reason_);
-  after(restart_delay_, [this, first, generation = group_generation_] {
-    if (!shutting_down_ && generation == group_generation_) start_waiting(first);
-  });
+  group_restart_timer_.restart(*this, restart_delay_, [this, first] { start_waiting(first); });
 }
 
 /// Returns true if a shutdown must leave `entry` running, because of child_spec::outlives.
@@ -319,9 +311,9 @@ void supervisor::drain(std::size_t index) {
   auto& entry = children_[index];
   entry.state = phase::stopping;
   send_exit(entry.actor, caf::exit_reason::user_shutdown);
-  after(entry.spec.drain_timeout, [this, index, generation = entry.generation] {
+  entry.transition_timer.restart(*this, entry.spec.drain_timeout, [this, index] {
     const auto& current = children_[index];
-    if (current.state != phase::stopping || current.generation != generation) return;
+    if (current.state != phase::stopping) return;
     node().ports.log->write(severity::warning, "child_killed",
                             {{"supervisor", name_},
                              {"child", current.spec.name},

@@ -21,6 +21,7 @@
 /// The supervisor uses the node's `clock` interface for timers and the node's random number
 /// generator for backoff jitter.
 
+#include "runtime/core/timer.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/supervision/child_registry.hpp"
 #include "runtime/supervision/supervision_rules.hpp"
@@ -112,9 +113,8 @@ class supervisor : public node_actor, public parent_actor {
     phase state = phase::waiting;
     caf::actor actor;
     time_point started_at{};
-    /// Incremented on each start and termination of the child actor, so that timers set before that
-    /// change can be ignored.
-    std::uint64_t generation = 0;
+    /// Ends the backoff or the drain. Each start and each end of the child actor cancels it.
+    timer transition_timer = {};
     supervision::failure_streak streak;
     std::optional<duration> replacement_delay;  ///< Set while replace_child() awaits the exit.
   };
@@ -151,7 +151,7 @@ class supervisor : public node_actor, public parent_actor {
   /// How long to wait before restarting the children from index `stop_from_` onward, once they have
   /// stopped. Unused during shutdown.
   duration restart_delay_{};
-  std::uint64_t group_generation_ = 0;
+  timer group_restart_timer_;
   bool shutting_down_ = false;
   caf::error exit_reason_;
 };

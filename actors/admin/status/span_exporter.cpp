@@ -10,6 +10,7 @@
 
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/printable.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/telemetry/tracer.hpp"
@@ -102,12 +103,8 @@ class span_exporter final : public node_actor {
       return;
     }
 
-    if (waiting_.empty() || is_scheduled_) return;
-    is_scheduled_ = true;
-    after(export_delay, [this] {
-      is_scheduled_ = false;
-      send_next_batch();
-    });
+    if (waiting_.empty()) return;
+    export_timer_.start_unless_running(*this, export_delay, [this] { send_next_batch(); });
   }
 
   void send_next_batch() {
@@ -159,7 +156,7 @@ class span_exporter final : public node_actor {
   std::deque<span> waiting_;
   memory_claim claim_{&node(), memory_use::spans};  ///< For the waiting spans and the batch.
   std::stop_source stop_;
-  bool is_scheduled_ = false;
+  timer export_timer_;
   bool is_sending_ = false;
   time_point next_log_at_{};
 };

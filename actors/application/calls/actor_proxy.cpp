@@ -10,6 +10,7 @@
 #include "actors/application/calls/execution_table.hpp"
 #include "actors/application/calls/outgoing_calls.hpp"
 #include "messages/text.hpp"
+#include "runtime/core/timer.hpp"
 
 #include <caf/actor_system.hpp>
 
@@ -263,10 +264,8 @@ class actor_proxy final : public node_actor {
 
   /// Drops the stored replies whose callers have given up, by one timer for all of them.
   void schedule_expiry() {
-    if (!executions_.has_replies() || is_expiry_scheduled_) return;
-    is_expiry_scheduled_ = true;
-    after(node().timing.request_timeout / 4, [this] {
-      is_expiry_scheduled_ = false;
+    if (!executions_.has_replies()) return;
+    expiry_timer_.start_unless_running(*this, node().timing.request_timeout / 4, [this] {
       executions_.expire(now());
       schedule_expiry();
     });
@@ -307,7 +306,7 @@ class actor_proxy final : public node_actor {
   std::optional<outgoing_calls> calls_{std::in_place, *this, actors_,
                                        [this] { quit_if_drained(); }};
   execution_table executions_{node().ports.random->next(), memory_account_of(&node())};
-  bool is_expiry_scheduled_ = false;
+  timer expiry_timer_;
   std::map<std::string, bool> is_starting_;  ///< By actor: what its instance has last announced.
   /// The nodes that have chosen this node's instances for a call, and may be sending further ones.
   std::set<node_id> spreading_nodes_;

@@ -646,7 +646,7 @@ void outgoing_calls::check(call& pending, time_point now, std::set<node_id>& wan
 
 void outgoing_calls::tick() {
   const auto now = proxy_.now();
-  wake_at_ = time_point::max();
+  alarm_.cancel();
 
   // End or repeat the calls that are due, ask for missing instances, and send what can go now.
   std::set<node_id> wanted;
@@ -684,12 +684,7 @@ void outgoing_calls::tick() {
 
 /// Makes tick() run at `due` at the latest.
 void outgoing_calls::wake_by(time_point due, time_point now) {
-  if (due >= wake_at_) return;
-  wake_at_ = due;
-  proxy_.after(due - now, [this, due] {
-    // A timer cannot be cancelled, so one that an earlier timer has replaced does nothing.
-    if (wake_at_ == due) tick();
-  });
+  if (alarm_.bring_forward(due)) proxy_.after(due - now, alarm_.arm([this] { tick(); }));
 }
 
 }  // namespace understudy

@@ -23,6 +23,7 @@
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/calls/actor_request.hpp"
 #include "actors/application/calls/instance_pool.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 
@@ -148,7 +149,7 @@ class outgoing_calls {
   std::vector<std::uint32_t> free_slots_;
   std::size_t backlog_count_ = 0;  ///< The backlogs that are not empty.
   std::set<node_id> suspected_;
-  time_point wake_at_ = time_point::max();  ///< The time of the next tick().
+  alarm_timer alarm_;  ///< For the next tick().
   bool is_stopping_ = false;
   memory_claim memory_{&node(), memory_use::waiting_requests};
 };

@@ -265,11 +265,9 @@ std::optional<std::pair<effect_runner::effect_id, std::int64_t>> effect_runner::
 
 /// Reports the running effects once per heartbeat, so that a new leader does not start them again.
 void effect_runner::schedule_report() {
-  if (is_idle() || is_report_scheduled_) return;
-  is_report_scheduled_ = true;
-
+  if (is_idle()) return;
   const auto& node = relay_.node();
-  relay_.after(node.timing.heartbeat, [this, &node] {
+  report_timer_.start_unless_running(relay_, node.timing.heartbeat, [this, &node] {
     // A stalled attempt is left out, so that another node may take its effect over.
     std::map<std::uint32_t, std::vector<capnp::Data::Reader>> running;
     for (const auto& [id, effect] : active_)
@@ -286,8 +284,6 @@ void effect_runner::schedule_report() {
                 report.setPartition(each.first);
                 report.setNames(kj::arrayPtr(each.second.data(), each.second.size()));
               });
-
-    is_report_scheduled_ = false;
     schedule_report();
   });
 }

@@ -28,6 +28,7 @@
 
 #include "actors/application/entity/backlog_meter.hpp"
 #include "actors/application/entity/outbox_client.hpp"
+#include "runtime/core/timer.hpp"
 
 #include <map>
 #include <stop_token>
@@ -132,7 +133,7 @@ class effect_runner {
   std::function<void()> wake_;
   /// The effects between their fetch and their release.
   std::map<effect_id, active_effect> active_;
-  bool is_report_scheduled_ = false;
+  timer report_timer_;
   /// By partition: the end of the pause after a failed fetch, as in a frozen cluster.
   std::map<std::uint32_t, time_point> paused_until_;
   std::map<std::string, slot_usage, std::less<>> slots_;  ///< By `SERVICE/EFFECT`, like `meters_`.

@@ -17,6 +17,7 @@
 
 #include "actors/application/entity/effect_runner.hpp"
 #include "actors/application/entity/work_gauges.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/cluster/node_status.hpp"
@@ -110,18 +111,14 @@ class relay_pacer {
   void wake_at(time_point time) {
     const auto delay = open_steps_ * relay_pass_delay_per_step + linger_.value_or(0ms);
     time = std::max(time, last_pass_ + std::min(delay, relay_pass_delay_max));
-    if (next_pass_ && *next_pass_ <= time) return;
-    next_pass_ = time;
+    if (!next_pass_.bring_forward(time)) return;
 
-    // A timer cannot be cancelled, so one that an earlier pass has superseded does nothing.
-    const auto run = [this, time] {
-      if (next_pass_ != time) return;
-      next_pass_.reset();
+    const auto run = next_pass_.arm([this] {
       last_pass_ = actor_.now();
       open_steps_ = 0;
       linger_ = 0ms;
       pass_(++pass_count_);
-    };
+    });
     if (time <= actor_.now())
       actor_.defer(run);
     else
@@ -182,7 +179,7 @@ class relay_pacer {
 
   node_actor& actor_;
   std::function<void(std::uint64_t)> pass_;
-  std::optional<time_point> next_pass_;
+  alarm_timer next_pass_;
   time_point last_pass_;
   std::uint64_t pass_count_ = 0;
   int open_steps_ = 0;  ///< The running steps that the last pass has started.
@@ -272,10 +269,7 @@ class channel_driver : driver_context {
 
   /// Erases the delivered messages of all channels of the partition in one later log entry.
   void schedule_acknowledgement() {
-    if (is_acknowledgement_scheduled_) return;
-    is_acknowledgement_scheduled_ = true;
-    actor_.after(relay_acknowledge_delay, [this] {
-      is_acknowledgement_scheduled_ = false;
+    acknowledgement_timer_.start_unless_running(actor_, relay_acknowledge_delay, [this] {
       for (const auto& [channel, progress] : channels_)
         if (progress.delivered && !progress.is_acknowledging && has_room_for_request())
           acknowledge(channel);
@@ -402,7 +396,7 @@ class channel_driver : driver_context {
   }
 
   std::map<std::string, channel_progress> channels_;
-  bool is_acknowledgement_scheduled_ = false;
+  timer acknowledgement_timer_;
 };
 
 /// Fires the timers and procedures of one partition.

@@ -363,11 +363,8 @@ void actor_host::run_step(actor_request& request, const request_body& body,
 /// One timer serves all handlers. It is never more than a request timeout away, so no handler that
 /// starts meanwhile can expire before it.
 void actor_host::schedule_expiry(time_point due) {
-  if (std::exchange(is_expiry_scheduled_, true)) return;
-  after(due - now(), [this] {
-    is_expiry_scheduled_ = false;
-    expire_handlers();
-  });
+  if (expiry_timer_.is_running()) return;
+  expiry_timer_.restart(*this, due - now(), [this] { expire_handlers(); });
 }
 
 void actor_host::expire_handlers() {

@@ -19,6 +19,7 @@
 #include "actors/application/plain/actor_transport.hpp"
 #include "actors/application/plain/request_gate.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/supervision/child_registry.hpp"
 
@@ -123,7 +124,7 @@ class actor_host : public node_actor, public answering_actor {
   /// See actor_lifetime::coroutine_bytes.
   memory_claim coroutine_memory_{&node(), memory_use::waiting_requests};
   std::list<handler_stack*> suspended_handlers_;
-  bool is_expiry_scheduled_ = false;
+  timer expiry_timer_;
   /// The requests whose handlers have a responder or are coroutines, until they end.
   std::map<std::uint64_t, std::weak_ptr<actor_request>> open_requests_;
   std::uint64_t last_open_request_ = 0;

@@ -17,6 +17,7 @@
 
 #include "actors/application/plain/actor_host.hpp"
 #include "actors/application/plain/port_calls.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/user_directory.hpp"
@@ -401,12 +402,7 @@ class connection_host final : public actor_host, private call_transport {
   /// Schedules a flush, after which after_message() runs again. The messages that are already in
   /// the mailbox run first, so that their output shares one system call.
   void wake() {
-    if (is_wake_queued_) return;
-    is_wake_queued_ = true;
-    defer([this] {
-      is_wake_queued_ = false;
-      flush();
-    });
+    if (!wake_timer_.is_running()) defer(wake_timer_.arm([this] { flush(); }));
   }
 
   void flush() {
@@ -442,10 +438,10 @@ class connection_host final : public actor_host, private call_transport {
   std::string input_;                  ///< Has been read, but not yet passed to the object.
   std::size_t tolerated_backlog_ = 0;  ///< The unsent bytes that do not hold back the input.
   bool has_backlog_timer_ = false;
-  bool is_wake_queued_ = false;  ///< True while the task of wake() is in the mailbox.
-  bool is_suspected_ = false;    ///< True while this client seems to block another node.
-  bool has_deadline_ = false;    ///< True once the client's departure has started a timer.
-  bool has_expired_ = false;     ///< True if the actor has used up its time to drain or stop.
+  timer wake_timer_;
+  bool is_suspected_ = false;  ///< True while this client seems to block another node.
+  bool has_deadline_ = false;  ///< True once the client's departure has started a timer.
+  bool has_expired_ = false;   ///< True if the actor has used up its time to drain or stop.
 };
 
 namespace {

@@ -1,5 +1,6 @@
 #include "actors/application/plain/job_runner.hpp"
 
+#include "runtime/core/timer.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/findings/notices.hpp"
 
@@ -71,7 +72,7 @@ class job_runner final : public node_actor {
     time_point stopping_since;    ///< Of the last object that has left jobs behind.
     std::map<std::uint64_t, ended_job> last_jobs;  ///< By the type of the job's request.
     time_point last_start;                         ///< When the youngest job has started.
-    bool is_sweep_scheduled = false;
+    timer sweep_timer;
     bool is_reported_stuck = false;
   };
 
@@ -115,10 +116,8 @@ class job_runner final : public node_actor {
   /// they would wait until a slot is free, and their callers would get a timeout instead of a
   /// rejection.
   void schedule_sweep(job_pool& pool) {
-    if (pool.waiting.empty() || pool.is_sweep_scheduled) return;
-    pool.is_sweep_scheduled = true;
-    after(node().timing.heartbeat, [this, &pool] {
-      pool.is_sweep_scheduled = false;
+    if (pool.waiting.empty()) return;
+    pool.sweep_timer.start_unless_running(*this, node().timing.heartbeat, [this, &pool] {
       std::erase_if(pool.waiting, [&, time = now()](const auto& each) {
         report_if_stuck(pool, each.second);
         if (!may_wait(pool, each.second, time)) drop(each.second);

@@ -118,8 +118,9 @@ void manager::acquire(std::shared_ptr<understudy::singleton_lease> lease, comple
   }
 
   lease_ = std::move(lease);
-  ++generation_;
-  watch_lease(generation_);
+  restart_timer_.cancel();
+  lease_timer_.cancel();
+  watch_lease();
 
   streak_ = {};
   continues_crash_loop_ = activation_->has_previous_given_way;
@@ -192,11 +193,9 @@ void manager::release(bool force, completion callback) {
     run_completion(std::exchange(pending_acquire_, std::nullopt)->second,
                    failure{errc::io_failed, "released"});
 
-  // Without an instance, only the lease is left. The new generation cancels a planned restart.
+  // Without an instance, only the lease is left.
   if (!instance_) {
-    if (lease_) lease_->revoke();
-    lease_.reset();
-    ++generation_;
+    drop_lease();
     run_completion(callback, understudy::done{});
     return;
   }
@@ -224,9 +223,7 @@ void manager::on_down(const caf::down_msg& down) {
 /// acquire() calls.
 void manager::on_instance_stopped() {
   stopping_ = false;
-  if (lease_) lease_->revoke();
-  lease_.reset();
-  ++generation_;
+  drop_lease();
   for (const auto& each : std::exchange(release_waiters_, {}))
     run_completion(each, understudy::done{});
   auto next = std::exchange(pending_acquire_, std::nullopt);
@@ -255,8 +252,8 @@ void manager::on_instance_crashed(const std::string& reason) {
   }
 
   // Restart after the backoff, unless this node has stopped being active meanwhile.
-  after(next.delay, [this, generation = generation_] {
-    const bool is_still_active = generation == generation_ && lease_ && lease_->is_valid(now());
+  restart_timer_.restart(*this, next.delay, [this] {
+    const bool is_still_active = lease_ && lease_->is_valid(now());
     if (is_still_active && !instance_) start_instance(start_reason::restart, node().id);
   });
 }
@@ -266,12 +263,19 @@ void manager::report_to_group(workload_state state, std::string error) {
        active_passive::workload_changed{activation_->epoch, state, std::move(error)});
 }
 
+void manager::drop_lease() {
+  if (lease_) lease_->revoke();
+  lease_.reset();
+  lease_timer_.cancel();
+  restart_timer_.cancel();
+}
+
 /// Checks the lease at its expiry time. Schedules another check if instance_adapter has extended
 /// the lease in the meantime.
-void manager::watch_lease(std::uint64_t generation) {
-  if (generation != generation_ || !lease_) return;
+void manager::watch_lease() {
+  if (!lease_) return;
   if (lease_->is_valid(now()))
-    after(lease_->expires_at() - now(), [this, generation] { watch_lease(generation); });
+    lease_timer_.restart(*this, lease_->expires_at() - now(), [this] { watch_lease(); });
   else
     on_lease_expired();
 }

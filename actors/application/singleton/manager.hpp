@@ -24,6 +24,7 @@
 #include "actors/application/singleton/lease.hpp"
 #include "actors/failover/active_passive/group.hpp"
 #include "runtime/core/config/singleton_config.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/ports/vip_manager.hpp"
 #include "runtime/supervision/child_registry.hpp"
@@ -74,7 +75,8 @@ class manager final : public node_actor, public parent_actor {
   void report_to_group(active_passive::workload_state state, std::string error = {});
   void stop_instance(bool force);
   void on_instance_stopped();
-  void watch_lease(std::uint64_t generation);
+  void drop_lease();
+  void watch_lease();
   void on_lease_expired();
   void set_live_gauge(bool is_live);
 
@@ -87,9 +89,8 @@ class manager final : public node_actor, public parent_actor {
   std::shared_ptr<understudy::singleton_lease> lease_;  ///< Null while this node is not active.
   caf::actor instance_;
   bool stopping_ = false;  ///< True while the instance is being stopped and receives no requests.
-  /// Incremented when the instance's lease is replaced or dropped. Timers that were set under an
-  /// older value are ignored.
-  std::uint64_t generation_ = 0;
+  timer lease_timer_;
+  timer restart_timer_;
 
   /// The release() calls that complete once the instance is down.
   std::vector<completion> release_waiters_;

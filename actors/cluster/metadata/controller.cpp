@@ -23,6 +23,7 @@
 #include "actors/cluster/metadata/placement/room_rules.hpp"
 #include "actors/cluster/metadata/service_rules.hpp"
 #include "runtime/config_file/failure_domains.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/findings/notices.hpp"
@@ -106,11 +107,7 @@ class controller final : public node_actor {
   }
 
   void schedule_step() {
-    if (std::exchange(step_scheduled_, true)) return;
-    after(step_delay, [this] {
-      step_scheduled_ = false;
-      step();
-    });
+    step_timer_.start_unless_running(*this, step_delay, [this] { step(); });
   }
 
   // -- Input
@@ -497,7 +494,7 @@ class controller final : public node_actor {
   /// Receives the outcome of the request to the metadata group. Null if no request is pending.
   std::function<void(const outcome&)> on_outcome_;
   std::optional<cluster_metadata> state_;  ///< The committed state, or nullopt if it is unknown.
-  bool step_scheduled_ = false;
+  timer step_timer_;
   std::string pause_reason_;  ///< Why moves wait, as of the last step. Empty if none does.
   cluster_room room_{.nodes = std::map<node_id, node_room>{}};
   std::size_t awaited_rooms_ = 0;  ///< The pending first requests; see request_room().

@@ -25,6 +25,8 @@
 // should become active only for lack of another node.
 #include "actors/failover/active_passive/active.hpp"
 
+#include "runtime/core/timer.hpp"
+
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
@@ -279,20 +281,20 @@ class active_actor final : public role_base {
     release_and_step_down(role::passive, acquired.error().text);
   }
 
-  void schedule_announcement(std::uint64_t generation, milliseconds delay) {
-    after(delay, [this, generation] {
-      if (!is_ending() && announce_generation_ == generation) vip().announce();
+  void schedule_announcement(milliseconds delay) {
+    announce_burst_.emplace_back().restart(*this, delay, [this] {
+      if (!is_ending()) vip().announce();
     });
   }
 
   /// Announces the addresses now, and repeatedly for a few seconds. Replaces any earlier burst.
   void start_announce_burst() {
     vip().announce();
-    const auto generation = ++announce_generation_;
-    for (const auto delay : initial_announce_delays) schedule_announcement(generation, delay);
+    announce_burst_.clear();
+    for (const auto delay : initial_announce_delays) schedule_announcement(delay);
     for (auto delay = announce_burst_interval; delay <= announce_burst_duration;
          delay += announce_burst_interval)
-      schedule_announcement(generation, delay);
+      schedule_announcement(delay);
   }
 
   void announce_periodically() {
@@ -448,9 +450,8 @@ class active_actor final : public role_base {
     send_handover(successor, /*is_released=*/false);
 
     // If the successor does not take over in time, this node stays active, unless it is ineligible.
-    const auto generation = ++handover_generation_;
-    after(timing().heartbeat_timeout(), [this, generation, next, reason] {
-      if (is_ending() || handover_generation_ != generation) return;
+    handover_timer_.restart(*this, timing().heartbeat_timeout(), [this, next, reason] {
+      if (is_ending()) return;
       successor_ = {};
       if (next == role::ineligible)
         release_and_step_down(next, reason, release_kind::planned);
@@ -545,13 +546,10 @@ class active_actor final : public role_base {
   /// The node to which this node is handing over the virtual IPs, or a null id.
   node_id successor_;
   std::string handover_reason_;  ///< The reason for the handover in progress.
-  /// Incremented per handover, so that the timers of earlier handovers are ignored.
-  std::uint64_t handover_generation_ = 0;
+  timer handover_timer_;
   /// A peer that is also active but must step down in favor of this node, or a null id.
   node_id rival_;
-  /// Incremented per burst of virtual IP announcements on the network, so that the timers of
-  /// earlier bursts are ignored.
-  std::uint64_t announce_generation_ = 0;
+  std::vector<timer> announce_burst_;
   /// True while this node releases the virtual IPs gracefully. Until the release ends, the node
   /// keeps extending the deadline at which the VIP manager removes the virtual IPs.
   bool draining_ = false;

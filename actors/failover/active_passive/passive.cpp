@@ -11,6 +11,8 @@
 // *reluctant* if it should become active only for lack of another node.
 #include "actors/failover/active_passive/passive.hpp"
 
+#include "runtime/core/timer.hpp"
+
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
@@ -139,13 +141,12 @@ class passive_actor final : public role_base {
   /// Sets the takeover timer, and so cancels the previous one.
   void schedule_takeover_check() {
     if (!view().local.selection.selected) return;
-    const auto generation = ++timer_generation_;
     // While the node is blocked, the deadline may be in the past. Poll once per heartbeat interval
     // instead of spinning.
     const auto remaining = std::max(takeover_deadline() - now(), duration{0});
     const bool must_poll = remaining == duration{0} && is_blocked();
-    after(must_poll ? timing().heartbeat : remaining, [this, generation] {
-      if (!is_ending() && timer_generation_ == generation) check_takeover();
+    takeover_timer_.restart(*this, must_poll ? timing().heartbeat : remaining, [this] {
+      if (!is_ending()) check_takeover();
     });
   }
 
@@ -316,8 +317,7 @@ class passive_actor final : public role_base {
   /// Since when this node has been preferable to the active node without interruption.
   std::optional<time_point> preferred_since_;
   time_point handover_requested_at_{};  ///< The time of the last HandoverRequest.
-  /// Incremented per takeover timer, so that earlier takeover timers are ignored.
-  std::uint64_t timer_generation_ = 0;
+  timer takeover_timer_;
   std::optional<time_point> probing_since_;  ///< Set while the conflict probe runs.
   bool was_selected_ = true;      ///< The selection before the latest change of the conditions.
   time_point reluctant_until_{};  ///< See defer_to_candidates_until().

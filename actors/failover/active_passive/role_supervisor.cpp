@@ -238,16 +238,15 @@ void role_supervisor::follow_view() {
   // A new assignment may require a merge of promises, or a report on a move (granter_sync.hpp).
   if (!has_changed || view->generation() == 0) return;
   sync_.emplace(*this, group_, *granter_);
-  ++sync_generation_;
-  sync_granter(sync_generation_);
+  sync_timer_.cancel();
+  sync_granter();
 }
 
 /// Runs granter_sync once per heartbeat until it has no work left, or the assignment has changed.
-void role_supervisor::sync_granter(std::uint64_t generation) {
-  if (generation != sync_generation_) return;
+void role_supervisor::sync_granter() {
   const bool has_work_left = sync_->tick();
   if (has_work_left)
-    after(group_->timing.heartbeat, [this, generation] { sync_granter(generation); });
+    sync_timer_.restart(*this, group_->timing.heartbeat, [this] { sync_granter(); });
 }
 
 /// Passes the granter's state on to the operator and to the role.

@@ -25,6 +25,7 @@
 #include "actors/failover/active_passive/standby_report.hpp"
 #include "actors/replication/replica/basic_role_supervisor.hpp"
 #include "actors/replication/replica/condition.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <map>
@@ -58,7 +59,7 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   void on_selection_changed(const selection_changed& update);
   dispatch_table granter_handlers();
   void follow_view();
-  void sync_granter(std::uint64_t generation);
+  void sync_granter();
   void load_lease_file();
   void on_lease_file_timeout();
   void probe_disk();
@@ -83,8 +84,7 @@ class role_supervisor final : public basic_role_supervisor<role_ended> {
   group_ptr group_;
   std::optional<lease_granter> granter_;
   std::optional<granter_sync> sync_;
-  /// Incremented for each assignment, so that the timer of an earlier assignment is ignored.
-  std::uint64_t sync_generation_ = 0;
+  timer sync_timer_;
   node_conditions conditions_;
   /// The epoch of this node while active, otherwise the highest known epoch.
   understudy::epoch epoch_;

@@ -194,6 +194,7 @@ void campaign(candidate_actor* self) {
   s.own_vote_durable = false;
   s.requested_at.reset();
   ++s.attempt;
+  s.retry_timer.cancel();
 
   // Enter the next epoch, and vote for this node.
   const auto epoch = self->store().next_epoch();
@@ -256,10 +257,9 @@ void request_votes(candidate_actor* self, bool pre_vote) {
 /// The retry drops the leadership-transfer flag: the flag lets voters override a lease grant, and
 /// by the time of the retry a new leader may depend on that grant.
 void schedule_retry(candidate_actor* self) {
-  const auto attempt = ++self->state.attempt;
-  self->after(self->election_timeout() / 2, [self, attempt] {
-    // A later attempt has its own timer.
-    if (self->is_ending() || self->state.attempt != attempt) return;
+  ++self->state.attempt;
+  self->state.retry_timer.restart(*self, self->election_timeout() / 2, [self] {
+    if (self->is_ending()) return;
     self->state.by_transfer = false;
     campaign_after_lease(self);
   });

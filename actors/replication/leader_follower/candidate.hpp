@@ -22,6 +22,7 @@
 #include "actors/replication/leader_follower/reads/follower_reads.hpp"
 #include "actors/replication/leader_follower/recovery/quorum_loss_detector.hpp"
 #include "actors/replication/leader_follower/role_actor.hpp"
+#include "runtime/core/timer.hpp"
 
 namespace understudy::raft {
 
@@ -38,8 +39,8 @@ struct candidate_state {
   bool by_transfer = false;
   bool own_vote_durable = false;  ///< True once the candidate's vote for itself is on disk.
   pending_reads reads;
-  /// Counts election attempts, so that a retry timer from an earlier attempt is ignored.
-  std::uint64_t attempt = 0;
+  std::uint64_t attempt = 0;  ///< Tells the polls of two election attempts apart.
+  timer retry_timer;
   quorum_loss_detector quorum_loss;
 };
 

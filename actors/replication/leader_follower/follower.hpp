@@ -18,6 +18,7 @@
 #include "actors/replication/leader_follower/reads/follower_reads.hpp"
 #include "actors/replication/leader_follower/role_actor.hpp"
 #include "actors/replication/leader_follower/snapshots/snapshot_receiver.hpp"
+#include "runtime/core/timer.hpp"
 
 #include <set>
 
@@ -33,7 +34,7 @@ struct follower_state {
   time_point last_contact;  ///< When the last leader message arrived, or the role started.
   /// When the follower campaigns unless a leader message arrives first.
   time_point election_deadline;
-  bool timer_armed = false;  ///< True while a timer for `election_deadline` is pending.
+  timer deadline_timer;
   /// True if the Raft group is idle and the leader has announced that it stops sending heartbeats
   /// (quiescence.hpp).
   bool quiescent = false;

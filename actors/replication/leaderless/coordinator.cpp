@@ -25,6 +25,7 @@
 #include "actors/replication/replica/requests/client_messages.hpp"
 #include "actors/replication/replica/requests/wait_queue.hpp"
 #include "messages/text.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/cluster/link_table.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/supervision/child_registry.hpp"
@@ -246,7 +247,7 @@ class coordinator final : public node_actor, public parent_actor {
     if (round_wanted_) return;
     round_wanted_ = true;
     defer([this] { start_round_if_due(); });
-    arm_timer(deadline_timer_armed_, node().timing.leader_heartbeat);
+    advance_after(deadline_timer_, node().timing.leader_heartbeat);
   }
 
   // -- 3. Read quorum
@@ -257,7 +258,7 @@ class coordinator final : public node_actor, public parent_actor {
     // While the previous round is open, collect more batches for this one.
     const auto linger = round_started_at_ + round_linger_max - now();
     if (linger > duration{0} && read_quorum_.confirmed(round_) < group_.majority()) {
-      arm_timer(round_timer_armed_, linger);
+      advance_after(round_timer_, linger);
       return;
     }
 
@@ -385,7 +386,7 @@ class coordinator final : public node_actor, public parent_actor {
     waiting_.release(now(), std::bind_front(&coordinator::try_execute, this));
     start_round_if_due();
     write_quorum_.release(state_.progress, now());
-    if (!waiting_.empty()) arm_timer(deadline_timer_armed_, node().timing.leader_heartbeat);
+    if (!waiting_.empty()) advance_after(deadline_timer_, node().timing.leader_heartbeat);
   }
 
   // -- Moves
@@ -432,14 +433,8 @@ class coordinator final : public node_actor, public parent_actor {
     caf::anon_send_exit(replica_, caf::exit_reason::user_shutdown);
   }
 
-  /// Calls advance() after `delay`, unless the timer that `armed` stands for is already running.
-  void arm_timer(bool& armed, duration delay) {
-    if (armed) return;
-    armed = true;
-    after(delay, [this, &armed] {
-      armed = false;
-      advance();
-    });
+  void advance_after(timer& own, duration delay) {
+    own.start_unless_running(*this, delay, [this] { advance(); });
   }
 
   void send_status(const understudy::sender& to) {
@@ -481,8 +476,8 @@ class coordinator final : public node_actor, public parent_actor {
   std::uint64_t round_ = 0;  ///< The newest round that has started.
   time_point round_started_at_{};
   bool round_wanted_ = false;
-  bool round_timer_armed_ = false;
-  bool deadline_timer_armed_ = false;
+  timer round_timer_;
+  timer deadline_timer_;
 
   multi_writer::write_quorum write_quorum_{
       [this](node_id client, const frame& reply) { (void)node().send(client, reply); },

@@ -13,6 +13,7 @@
 #include "actors/replication/multi_writer/reporting.hpp"
 #include "actors/replication/multi_writer/routing/request_router.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 
 #include <caf/actor_system.hpp>
@@ -158,12 +159,7 @@ class replica final : public node_actor {
     }
 
     // One report covers all messages that are now in the mailbox.
-    if (publish_scheduled_) return;
-    publish_scheduled_ = true;
-    defer([this] {
-      publish_scheduled_ = false;
-      publish();
-    });
+    if (!publish_timer_.is_running()) defer(publish_timer_.arm([this] { publish(); }));
   }
 
   /// Sends the replica's state to the coordinator, which counts the quorums from it.
@@ -257,7 +253,7 @@ class replica final : public node_actor {
   request_queue requests_;
   std::uint64_t released_reply_bytes_ = 0;  ///< The highest value that a slice has carried.
   std::string waiting_reason_;
-  bool publish_scheduled_ = false;
+  timer publish_timer_;
 };
 
 }  // namespace

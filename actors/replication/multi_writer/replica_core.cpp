@@ -361,8 +361,6 @@ void replica_core::on_assignment_changed(const assignment& previous) {
 /// Runs one heartbeat, and starts the timer for the next. Also called ahead of the timer, when
 /// the assignment changes or an idle partition becomes active.
 void replica_core::tick() {
-  // An early tick supersedes the timer of the previous one, which then finds another number.
-  const auto number = ++tick_count_;
   quiescent_ = false;
   auto& peers = open_->replication.peers();
   const auto& log = open_->data->log();
@@ -391,10 +389,9 @@ void replica_core::tick() {
 
   // An idle partition sends its heartbeats less often.
   quiescent_ = is_serving() && open_->replication.is_quiescent();
-  self_.after(quiescent_ ? peers.quiescent_interval() : self_.node().timing.leader_heartbeat,
-              [this, number] {
-                if (number == tick_count_) tick();
-              });
+  const auto interval =
+      quiescent_ ? peers.quiescent_interval() : self_.node().timing.leader_heartbeat;
+  tick_timer_.restart(self_, interval, [this] { tick(); });
 }
 
 /// Decides whether the disk is stalled, and keeps the result in `missed_vector_`, which
@@ -524,7 +521,7 @@ void replica_core::notify() {
   const bool leaves_quiescence = quiescent_ && !(is_serving() && open_->replication.is_quiescent());
   if (leaves_quiescence)
     tick();
-  else if (!flush_scheduled_)
+  else if (!flush_timer_.is_running())
     events_.on_progress();
 }
 
@@ -576,13 +573,11 @@ bool replica_core::run_periodic_task(const service::periodic_task& task) {
 
 /// Group commit: one flush covers all requests that are now in the mailbox.
 void replica_core::schedule_flush() {
-  if (flush_scheduled_) return;
-  flush_scheduled_ = true;
-  self_.defer([this] {
-    flush_scheduled_ = false;
+  if (flush_timer_.is_running()) return;
+  self_.defer(flush_timer_.arm([this] {
     open_->replication.flush();
     notify();
-  });
+  }));
 }
 
 // -- Entries and snapshots

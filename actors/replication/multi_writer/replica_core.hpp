@@ -20,6 +20,7 @@
 #include "actors/replication/multi_writer/snapshots/snapshot_fetcher.hpp"
 #include "actors/replication/multi_writer/snapshots/snapshot_provider.hpp"
 #include "actors/replication/replica/catch_up_tracker.hpp"
+#include "runtime/core/timer.hpp"
 
 #include <functional>
 #include <memory>
@@ -161,9 +162,9 @@ class replica_core {
   std::int64_t stalled_ticks_ = 0;  ///< The heartbeats for which that mark has not changed.
   /// While the disk is stalled, the entries that the peers had stored at the last heartbeat.
   std::optional<crdt::version_vector> missed_vector_;
-  std::uint64_t tick_count_ = 0;  ///< Identifies the current heartbeat timer.
-  bool quiescent_ = false;        ///< True if that timer uses the quiescent interval.
-  bool flush_scheduled_ = false;
+  timer tick_timer_;
+  bool quiescent_ = false;  ///< True if that timer uses the quiescent interval.
+  timer flush_timer_;
   bool bootstrapping_ = false;  ///< True while the mark "initialized" is being written.
   bool snapshotting_ = false;   ///< True while a timer paces the chunks of a local snapshot.
   bool disk_full_ = false;      ///< The state of the disk in the last event.

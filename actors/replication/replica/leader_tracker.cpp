@@ -133,7 +133,7 @@ void leader_tracker::reset(node_id leader, understudy::epoch epoch) {
   next_read_of_.clear();
   last_used_at_.reset();
   unanswered_since_.reset();
-  next_tick_.reset();
+  next_tick_.cancel();
 }
 
 void leader_tracker::on_view_changed() {
@@ -158,17 +158,13 @@ void leader_tracker::ask_all() {
   wake_at(asked_at_ + self_.node().timing.election_timeout_min);
 }
 
-/// Runs tick() no later than at `time`. An earlier timer makes a later one obsolete.
+/// Runs tick() no later than at `time`.
 void leader_tracker::wake_at(time_point time) {
-  if (next_tick_ && *next_tick_ <= time) return;
-  next_tick_ = time;
-  self_.after(time - self_.now(), [this, time] {
-    if (next_tick_ == time) tick();
-  });
+  if (next_tick_.bring_forward(time))
+    self_.after(time - self_.now(), next_tick_.arm([this] { tick(); }));
 }
 
 void leader_tracker::tick() {
-  next_tick_.reset();
   const auto now = self_.now();
 
   // Without requests, let the subscription end.

@@ -14,6 +14,7 @@
 /// Sends WatchLeader to other nodes. Receives their LeaderChanged through on_notice().
 
 #include "actors/replication/replica/requests/client_messages.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <functional>
@@ -89,7 +90,7 @@ class leader_tracker {
   time_point led_at_{};  ///< When a leader last answered, or the tracker became active.
   std::optional<time_point> last_used_at_;      ///< Unset while the tracker is idle.
   std::optional<time_point> unanswered_since_;  ///< Set while the leader owes an answer.
-  std::optional<time_point> next_tick_;
+  alarm_timer next_tick_;
   time_point asked_at_{};
   std::set<node_id> hinted_;  ///< The nodes that were asked on a hint since `asked_at_`.
   std::map<node_id, node_id> leader_named_by_;  ///< The last answer of each replica.

@@ -108,9 +108,7 @@ void backpressure::throttle(redis_client& client) {
 }
 
 void backpressure::schedule_poll() {
-  if (std::exchange(poll_scheduled_, true)) return;
-  context_.after(throttle_poll_interval, [this] {
-    poll_scheduled_ = false;
+  poll_timer_.start_unless_running(context_, throttle_poll_interval, [this] {
     // Large input resumes one client at a time. If all clients completed their commands together,
     // these would wait in the node's buffers instead of the sockets, and get clients evicted.
     bool has_resumed_large = false;

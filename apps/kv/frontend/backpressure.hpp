@@ -8,6 +8,7 @@
 #include "apps/kv/frontend/client_table.hpp"
 #include "apps/kv/frontend/redis_options.hpp"
 #include "apps/kv/frontend/request_batcher.hpp"
+#include "runtime/core/timer.hpp"
 
 #include <vector>
 
@@ -61,7 +62,7 @@ class backpressure {
   std::uint32_t loaded_partitions_ = 0;
   bool waiting_for_load_ = false;
   std::vector<client_id> throttled_;
-  bool poll_scheduled_ = false;
+  timer poll_timer_;
 };
 
 }  // namespace kv

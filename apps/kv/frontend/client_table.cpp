@@ -10,11 +10,8 @@ redis_client& client_table::add(std::shared_ptr<understudy::accepted_socket> soc
 }
 
 void client_table::request_iteration() {
-  if (std::exchange(iteration_scheduled_, true)) return;
-  const auto iterate = [this] {
-    iteration_scheduled_ = false;
-    run_iteration_();
-  };
+  if (iteration_timer_.is_running()) return;
+  const auto iterate = iteration_timer_.arm([this] { run_iteration_(); });
   const bool must_pause = std::exchange(pauses_, false);
   if (must_pause)
     context_.after(std::chrono::microseconds{100}, iterate);

@@ -9,6 +9,7 @@
 
 #include "apps/kv/frontend/protocol/connection.hpp"
 #include "apps/kv/scans/key_scan.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/node/sockets/socket_server.hpp"
 
@@ -136,7 +137,7 @@ class client_table {
   std::unordered_map<client_id, std::unique_ptr<redis_client>> clients_;
   std::vector<client_id> ready_;
   std::vector<client_id> dirty_;
-  bool iteration_scheduled_ = false;
+  timer iteration_timer_;
   bool pauses_ = false;
 };
 

@@ -199,8 +199,7 @@ void socket_server::watch(const accepted_socket& socket) {
 /// Schedules the next check of the stalled sockets and of the budget. The ticks stop while no
 /// socket is watched or has a buffer.
 void socket_server::schedule_tick() {
-  if (std::exchange(is_tick_scheduled_, true)) return;
-  after(std::chrono::seconds{1}, [this] {
+  tick_timer_.start_unless_running(*this, std::chrono::seconds{1}, [this] {
     // Only the sockets that still wait for their client stay watched.
     for (const auto id : std::exchange(watched_, {})) {
       const auto socket = sockets_.at(id);
@@ -208,7 +207,6 @@ void socket_server::schedule_tick() {
       if (still_waits) watched_.insert(id);
     }
     enforce_memory_budget();  // The account may have shrunk.
-    is_tick_scheduled_ = false;
     if (!watched_.empty() || buffer_bytes() > 0) schedule_tick();
   });
 }

@@ -5,6 +5,7 @@
 /// An actor on the event loop owns the server, runs the server's tasks, and destroys the server in
 /// on_exit(). No timer visits an idle socket.
 
+#include "runtime/core/timer.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/connection_limits.hpp"
 #include "runtime/node/sockets/accepted_socket.hpp"
@@ -96,7 +97,7 @@ class socket_server {
   std::map<std::uint64_t, std::shared_ptr<accepted_socket>> sockets_;
   std::set<std::uint64_t> watched_;  ///< The sockets that have unsent bytes or linger.
   std::uint64_t last_id_ = 0;
-  bool is_tick_scheduled_ = false;
+  timer tick_timer_;
   memory_claim idle_memory_{node_.get(), memory_use::connections};
   memory_claim buffer_memory_{node_.get(), memory_use::frontend_buffers};
   memory_claim login_memory_{node_.get(), memory_use::frontend_logins};

@@ -56,7 +56,6 @@ std::string describe_timeout(follower_actor* self, time_point now) {
 /// and sets no new timer, so this function usually finds that it has to wait longer.
 void on_timer(follower_actor* self, time_point due) {
   auto& s = self->state;
-  s.timer_armed = false;
   if (self->is_ending() || s.quiescent) return;
   const auto now = self->now();
 
@@ -92,8 +91,8 @@ void on_timer(follower_actor* self, time_point due) {
 
 void arm_timer(follower_actor* self) {
   const auto due = self->state.election_deadline + priority_delay(self);
-  self->state.timer_armed = true;
-  self->after(due - self->now(), [self, due] { on_timer(self, due); });
+  self->state.deadline_timer.restart(*self, due - self->now(),
+                                     [self, due] { on_timer(self, due); });
 }
 
 }  // namespace
@@ -183,7 +182,7 @@ void unquiesce(follower_actor* self) {
 
   // The old deadline has expired while the leader was silent by agreement.
   s.election_deadline = self->now() + self->election_timeout();
-  if (!s.timer_armed) arm_timer(self);
+  if (!s.deadline_timer.is_running()) arm_timer(self);
 }
 
 }  // namespace understudy::raft::election_timer

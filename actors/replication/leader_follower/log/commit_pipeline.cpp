@@ -100,12 +100,10 @@ void assign_snapshot_turn(leader_actor* self) {
   snapshots->set_turn(next == s.followers.end());
 }
 
-/// Runs `f` after `delay`, unless the timer that `is_armed` stands for is pending already.
-void after_once(leader_actor* self, bool& is_armed, duration delay, std::function<void()> f) {
-  if (is_armed) return;
-  is_armed = true;
-  self->after(delay, [self, &is_armed, f = std::move(f)] {
-    is_armed = false;
+/// Runs `f` after `delay`, unless `own` is running already, or the role has ended by then.
+template <class F>
+void after_once(leader_actor* self, timer& own, duration delay, F f) {
+  own.start_unless_running(*self, delay, [self, f = std::move(f)] {
     if (!self->is_ending()) f();
   });
 }
@@ -180,7 +178,7 @@ void commit_pipeline::release_entries_if_due() {
   }
 
   // If no further batch follows, the timer sends the entries.
-  after_once(self_, linger_.timer_armed, lazy_timer_delay, [this] { release_entries_if_due(); });
+  after_once(self_, linger_.release_timer, lazy_timer_delay, [this] { release_entries_if_due(); });
 }
 
 /// Returns true if the batch should stay open because clients are waiting for earlier entries to
@@ -194,7 +192,7 @@ bool commit_pipeline::defer_for_group_commit() {
   if (pipelining_interval_ == duration{0}) return true;
   const auto remaining = pipelining_interval_ - (self_->now() - flush_.last_append_at);
   if (remaining <= duration{0}) return false;
-  after_once(self_, flush_.timer_armed, remaining, [this] { flush(); });
+  after_once(self_, flush_.commit_timer, remaining, [this] { flush(); });
   return true;
 }
 
@@ -230,7 +228,7 @@ void commit_pipeline::start_read_round() {
 /// the reads only once, because the next rounds skip that follower.
 void commit_pipeline::hedge_read_round() {
   const auto round = self_->state.rounds.last_sent();
-  after_once(self_, hedge_timer_armed_, lazy_timer_delay, [this, round] {
+  after_once(self_, hedge_timer_, lazy_timer_delay, [this, round] {
     const auto& rounds = self_->state.rounds;
     if (replies_.empty() || rounds.confirmed() == rounds.last_sent()) return;
 

@@ -22,6 +22,7 @@
 #include "actors/replication/leader_follower/requests/request_batch.hpp"
 #include "actors/replication/leader_follower/roles.hpp"
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 
 namespace understudy::raft {
@@ -76,8 +77,8 @@ class commit_pipeline {
   /// The group commit state, which determines when the leader stops collecting requests and appends
   /// the requests to the log.
   struct flush_state {
-    bool scheduled = false;     ///< True if flush() will run after the actor's queued messages.
-    bool timer_armed = false;   ///< True while the group commit timer is pending.
+    bool scheduled = false;  ///< True if flush() will run after the actor's queued messages.
+    timer commit_timer;
     time_point last_append_at;  ///< When the leader last appended an entry.
   };
   /// The entries that the leader is holding back to send several entries in one append request.
@@ -85,7 +86,7 @@ class commit_pipeline {
     log_index released_index;  ///< Entries up to this index may be sent to the followers.
     std::size_t bytes = 0;     ///< Total size of the entries after `released_index`.
     time_point released_at;    ///< When `released_index` last advanced.
-    bool timer_armed = false;  ///< True while the timer that releases the entries is pending.
+    timer release_timer;
   };
   /// An entry that this leader has appended and not yet committed.
   struct uncommitted_entry {
@@ -117,7 +118,7 @@ class commit_pipeline {
   std::uint64_t released_reply_count_ = 0;
   /// True if a read is waiting for the next heartbeat broadcast to confirm the leadership.
   bool heartbeat_requested_ = false;
-  bool hedge_timer_armed_ = false;
+  timer hedge_timer_;
   log_index announced_commit_;  ///< The commit index at the latest round for reads.
 };
 

@@ -228,16 +228,15 @@ void maybe_request_read_index(role_base* self, pending_reads& reads) {
 
 /// Retries and expires the waiting batches once per heartbeat interval, until none is left.
 void arm_timer(role_base* self, pending_reads& reads) {
-  if (reads.batches.empty() || reads.timer_armed) return;
-  reads.timer_armed = true;
-  self->after(self->node().timing.leader_heartbeat, [self, &reads] {
-    reads.timer_armed = false;
-    if (self->is_ending()) return;
-    expire(self, reads);
-    follower_reads::serve_ready(self, reads);
-    forward_overdue(self, reads);
-    arm_timer(self, reads);
-  });
+  if (reads.batches.empty()) return;
+  reads.retry_timer.start_unless_running(*self, self->node().timing.leader_heartbeat,
+                                         [self, &reads] {
+                                           if (self->is_ending()) return;
+                                           expire(self, reads);
+                                           follower_reads::serve_ready(self, reads);
+                                           forward_overdue(self, reads);
+                                           arm_timer(self, reads);
+                                         });
 }
 
 }  // namespace

@@ -16,6 +16,7 @@
 #include "actors/replication/leader_follower/role_actor.hpp"
 #include "actors/replication/replica/requests/replies.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
+#include "runtime/core/timer.hpp"
 
 #include <deque>
 #include <vector>
@@ -56,7 +57,7 @@ struct pending_reads {
   /// The nonce of the outstanding ReadIndex request, or 0 if none.
   std::uint64_t read_index_nonce = 0;
   time_point read_index_sent_at;
-  bool timer_armed = false;
+  timer retry_timer;
 
   /// Moves `batches` to `out`, and drops the `ready` batches, which the clients resend.
   void drain(std::vector<frame>& out);

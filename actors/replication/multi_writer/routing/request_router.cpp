@@ -125,12 +125,10 @@ void request_router::update() {
 void request_router::schedule_tick() {
   const bool has_executor = !executor().is_none();
   const bool needs_tick = !has_executor || tracker_.needs_tick();
-  if (!needs_tick || is_tick_scheduled_) return;
-  is_tick_scheduled_ = true;
+  if (!needs_tick || tick_timer_.is_running()) return;
 
   const bool is_urgent = !has_executor && self_.now() - last_routed_at_ < watch_interval;
-  self_.after(is_urgent ? urgent_watch_interval : watch_interval, [this] {
-    is_tick_scheduled_ = false;
+  tick_timer_.restart(self_, is_urgent ? urgent_watch_interval : watch_interval, [this] {
     tracker_.tick();
     update();
   });

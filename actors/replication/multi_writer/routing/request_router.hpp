@@ -11,6 +11,7 @@
 #include "actors/replication/multi_writer/group.hpp"
 #include "actors/replication/multi_writer/routing/replica_tracker.hpp"
 #include "actors/replication/replica/requests/client_messages.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <functional>
@@ -87,7 +88,7 @@ class request_router {
   local_replica local_;
   leader_notice notice_{.routing = replica_routing{}};  ///< The last notice to the local clients.
   time_point last_routed_at_ = self_.now();
-  bool is_tick_scheduled_ = false;
+  timer tick_timer_;
 };
 
 }  // namespace understudy::multi_writer

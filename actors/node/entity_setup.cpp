@@ -156,6 +156,7 @@ void observe_commit(const commit_event& event) {
     if (!is_watched) continue;
     if (const auto hash = watched_hash(change.key, hidden)) changed.push_back(*hash);
   }
+  if (node.is_simulated()) owner->index.check_invariants(partition);
 
   // Wake the relay, unless an earlier message is still on its way.
   if (has_work) {

@@ -107,8 +107,8 @@ class dispatch_environment {
   virtual void supervise(const running_work& /*work*/, kj::FunctionParam<void()> run) { run(); }
   /// Calls `handler`, and may record its run time under `label`.
   virtual void measure(const char* /*label*/, kj::FunctionParam<void()> handler) { handler(); }
-  /// Returns true if each transaction runs an erased_text_check, as it does in tests.
-  virtual bool checks_texts() const { return true; }
+  /// Returns true if each transaction checks invariants and runs an erased_text_check, as in tests.
+  virtual bool checks_itself() const { return true; }
   /// Returns null if all handlers of this service run on the event loop.
   virtual entities::speculation* speculation() const { return nullptr; }
   /// Converts the current exception of `handler`, like rejection_from_handler(). `request` is null

@@ -178,7 +178,10 @@ void entity_transaction::run(kj::FunctionParam<void()> code) {
   });
 
   // Everything that can fail must fail here, because commit() must not.
-  if (environment_.checks_texts()) check_texts();
+  if (environment_.checks_itself()) {
+    if (steps_) steps_->check_invariants();
+    check_texts();
+  }
   new_state_ = run_.state.edited_bytes();
   check_result();
 }

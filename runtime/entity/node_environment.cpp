@@ -159,7 +159,7 @@ void node_environment::supervise(const running_work& work, kj::FunctionParam<voi
   run();
 }
 
-bool node_environment::checks_texts() const {
+bool node_environment::checks_itself() const {
   return host_.node().is_simulated();
 }
 

@@ -35,7 +35,7 @@ class node_environment final : public dispatch_environment {
   bool has_crashed_twice(const running_work& work) const override;
   void supervise(const running_work& work, kj::FunctionParam<void()> run) override;
   void measure(const char* label, kj::FunctionParam<void()> handler) override;
-  bool checks_texts() const override;
+  bool checks_itself() const override;
   entities::speculation* speculation() const override;
   rejection explain_exception(const detail::handler_info& handler,
                               capnp::AnyPointer::Reader request) override;

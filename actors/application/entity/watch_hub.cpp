@@ -2,27 +2,18 @@
 // each read has one watcher_slot for each watcher. A read_group queues reads across records.
 //
 // A change reaches the watchers as follows:
-// 1. on_changed() marks the record, and schedule() queues its *dirty* reads, which are those that
-//    must run again.
+// 1. on_changed() marks the record, and schedule() queues its dirty reads.
 // 2. grant_turns() lets a group start a batch of reads when the hub's rate limit allows.
 // 3. start_read() submits each read, and on_read() receives its result.
 // 4. publish() offers the result to each watcher that does not have it yet, judged by a *digest*.
 //
 // Three pauses limit the load: one for each read, one for each record, and a *rest* for each group.
-// Timers and callbacks refer to these objects, so an object that is *pinned* must not be erased.
-//
-// The life of a repeated_read shows in two of its flags:
-//
-//   is_dirty  is_busy
-//   no        no       Idle, until mark_dirty() or a change of its record.
-//   yes       no       It waits for its record's pause, or for a watcher that is ready.
-//   yes       yes      queue_read() has queued it. start_read() then clears `is_dirty`.
-//   no        yes      It runs, or pauses after its result. If it becomes dirty meanwhile, it runs
-//                      again after the pause.
 #include "actors/application/entity/watch_hub.hpp"
 
 #include "actors/client/gateway_client.hpp"
 #include "actors/client/subscription.hpp"
+#include "runtime/core/ensure.hpp"
+#include "runtime/core/timer.hpp"
 #include "runtime/core/token_bucket.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/partition_by_scope.hpp"
@@ -94,6 +85,44 @@ struct watcher_slot {
   bool is_blocked() const { return target->on_resume != nullptr; }
 };
 
+/// The life of a repeated_read. A read is *dirty* if it must run again.
+class read_state {
+ public:
+  /// Notes a change, or a new watcher.
+  void mark_dirty() {
+    if (phase_ == phase::idle) phase_ = phase::waiting;
+    if (phase_ == phase::running) phase_ = phase::running_dirty;
+  }
+  void queue() { move(phase::waiting, phase::queued); }
+  void start() { move(phase::queued, phase::running); }
+  /// Ends the pause after the result.
+  void end() {
+    if (phase_ == phase::running_dirty)
+      phase_ = phase::waiting;
+    else
+      move(phase::running, phase::idle);
+  }
+
+  bool is_waiting() const { return phase_ == phase::waiting; }
+  /// Returns true while a queue or a callback refers to the read, which must not be erased then.
+  bool is_busy() const { return phase_ != phase::idle && phase_ != phase::waiting; }
+
+ private:
+  enum class phase {
+    idle,
+    waiting,  ///< For its record's pause, or for a watcher that is ready.
+    queued,
+    running,  ///< Includes the pause after the result.
+    running_dirty
+  };
+  void move(phase from, phase to) {
+    ensure(phase_ == from, static_cast<int>(phase_));
+    phase_ = to;
+  }
+
+  phase phase_ = phase::idle;
+};
+
 struct watched_record;
 
 /// One Invoke and its watchers.
@@ -109,9 +138,7 @@ struct repeated_read {
   std::uint64_t local_reads = 0;  ///< The value of local_read_count() when the latest read started.
   bool is_remote = false;         ///< True if another node has served the latest read.
   bool is_stale = false;          ///< True from a failure until the next result.
-  bool is_dirty = false;          ///< True if a further read is needed, and has not started yet.
-  /// True while a read is queued or running, and during the pause after it. Pins this object.
-  bool is_busy = false;
+  read_state state = {};
 
   message::Invoke::Reader invoke() const {
     return capnp::readMessageUnchecked<message::Invoke>(as_words(canonical).begin());
@@ -131,8 +158,8 @@ struct watched_record {
   std::uint32_t partition = 0;
   std::map<std::string, repeated_read> reads = {};
   time_point paused_until = {};
-  bool is_changed = false;    ///< True if all reads are dirty.
-  bool is_scheduled = false;  ///< True while a pass over the reads is due. Pins this object.
+  bool is_changed = false;  ///< True if all reads are dirty.
+  timer pass_timer = {};    ///< For the next pass over the reads.
 
   std::uint64_t local_read_count() const {
     return owner->index.with(partition, [](auto& work) { return work.read_count; });
@@ -147,7 +174,7 @@ struct read_group {
   time_point started_at = {};
   duration previous_time = {};  ///< The time that the previous batch took.
   duration rest = {};           ///< The rest that the results of the running batch have earned.
-  /// True while the group waits for its turn, runs a batch or rests. Pins this object.
+  /// True while the group waits for its turn, runs a batch or rests.
   bool is_busy = false;
 };
 
@@ -329,17 +356,15 @@ class watch_hub final : public node_actor {
   }
 
   void mark_dirty(repeated_read& read) {
-    read.is_dirty = true;
-    if (!read.is_busy) schedule(*read.record);
+    read.state.mark_dirty();
+    if (read.state.is_waiting()) schedule(*read.record);
   }
 
   /// Queues the dirty reads of `record` once its pause is over. Reads that start together see the
   /// same state, so the watchers of a stream converge on one cursor.
   void schedule(watched_record& record) {
-    if (record.is_scheduled) return;
-    record.is_scheduled = true;
-    after_or_next(record.paused_until - now(), [this, &record] {
-      record.is_scheduled = false;
+    if (record.pass_timer.is_running()) return;
+    const auto pass = record.pass_timer.arm([this, &record] {
       // Notifications may have extended the pause meanwhile.
       if (record.paused_until > now()) return schedule(record);
 
@@ -347,11 +372,12 @@ class watch_hub final : public node_actor {
       drop_unwatched_reads(record);
       const bool is_changed = std::exchange(record.is_changed, false);
       for (auto& [canonical, read] : record.reads) {
-        read.is_dirty |= is_changed;
-        if (read.is_dirty && !read.is_busy && read.has_ready_watcher()) queue_read(read);
+        if (is_changed) read.state.mark_dirty();
+        if (read.state.is_waiting() && read.has_ready_watcher()) queue_read(read);
       }
       record.paused_until = now() + times(entity_pause_per_read, record.reads.size());
     });
+    after_or_next(record.paused_until - now(), pass);
   }
 
   /// Runs `f` after `delay`, or after the current message if `delay` is not positive.
@@ -365,13 +391,13 @@ class watch_hub final : public node_actor {
 
   static void drop_unwatched_reads(watched_record& record) {
     std::erase_if(record.reads, [](const auto& each) {
-      return each.second.watchers.empty() && !each.second.is_busy;
+      return each.second.watchers.empty() && !each.second.state.is_busy();
     });
   }
 
   /// Appends `read` to its group, and asks for a turn unless the group is busy.
   void queue_read(repeated_read& read) {
-    read.is_busy = true;
+    read.state.queue();
     if (!read.watchers.empty()) read.sender = read.watchers.front().target->sender;
     const auto invoke = read.invoke();
     auto& group = groups_[{read.record->owner->name(), read.record->partition,
@@ -436,7 +462,7 @@ class watch_hub final : public node_actor {
 
   void start_read(read_group& group, repeated_read& read) {
     const auto& owner = *read.record->owner;
-    read.is_dirty = false;
+    read.state.start();
     ++read.reads_started;
     read.local_reads = read.record->local_read_count();
 
@@ -486,7 +512,7 @@ class watch_hub final : public node_actor {
     // If another node has served the read, the local commit hook may never report a change.
     read.is_remote = record.local_read_count() == read.local_reads;
     const bool is_polling = !is_done || read.is_remote || needs_confirmation;
-    read.is_dirty |= is_polling;
+    if (is_polling) read.state.mark_dirty();
 
     // Pay for the work, so that watchers cannot take the CPU from writes.
     if (group.is_limited)
@@ -506,8 +532,8 @@ class watch_hub final : public node_actor {
     if (notified > 0 && read.kind != read_kind::stream)
       pause = std::max(pause, times(read_pause_per_byte, bytes));
     after_or_next(pause, [this, &read] {
-      read.is_busy = false;
-      if (read.is_dirty) schedule(*read.record);
+      read.state.end();
+      if (read.state.is_waiting()) schedule(*read.record);
     });
   }
 
@@ -649,9 +675,9 @@ class watch_hub final : public node_actor {
       if (!record.reads.empty()) record.owner->is_watched = true;
     }
 
-    // Callbacks refer to a scheduled record and to a busy group, so these stay.
+    // A scheduled record keeps its pause, and callbacks refer to a busy group, so these stay.
     std::erase_if(records_, [](const auto& each) {
-      return each.second.reads.empty() && !each.second.is_scheduled;
+      return each.second.reads.empty() && !each.second.pass_timer.is_running();
     });
     std::erase_if(groups_, [](const auto& each) { return !each.second.is_busy; });
     watchers_gauge_.set(static_cast<double>(count));

@@ -119,9 +119,10 @@ void actor_scope::finish_job(std::uint64_t id, std::uint32_t user, const job_bod
   if (job_counts_[user] == 0) job_counts_.erase(user);
 
   if (ended.thrown) return finished.mapped()(rejection_of_job(ended.thrown));
-  if (ended.is_dropped)
+  if (ended.state == job_state::dropped)
     return finished.mapped()(overloaded("the job could not start in time for its caller"));
-  if (!ended.has_run) throw std::runtime_error{"no thread could be started for a job"};
+  if (ended.state == job_state::waiting)
+    throw std::runtime_error{"no thread could be started for a job"};
   finished.mapped()({outcome_kind::done});
 }
 

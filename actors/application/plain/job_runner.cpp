@@ -20,9 +20,8 @@ namespace {
 void run_job_body(job_body& body) {
   const work_scope blamed{*body.recorder, body.origin};
   auto work = std::move(body.work);
-  body.has_run = true;
-  body.is_running = true;
-  const auto on_return = kj::defer([&body] { body.is_running = false; });
+  body.start();
+  const auto on_return = kj::defer([&body] { body.end(); });
   try {
     work(body.stop);
   } catch (...) {
@@ -51,7 +50,7 @@ class job_runner final : public node_actor {
     pools_.clear();
     // The thread of an abandoned job may still use its actor's object.
     for (const auto& [number, job] : std::exchange(running_, {}))
-      if (job.body->is_running) job.object->leak_object();
+      if (job.body->state == job_state::running) job.object->leak_object();
   }
 
  private:
@@ -108,7 +107,7 @@ class job_runner final : public node_actor {
 
   /// Ends `job` without running it, and tells its owner.
   static void drop(const submit_job& job) {
-    job.body->is_dropped = true;
+    job.body->drop();
     post(caf::actor_cast<caf::actor>(job.owner), job.on_end);
   }
 
@@ -121,7 +120,7 @@ class job_runner final : public node_actor {
       std::erase_if(pool.waiting, [&, time = now()](const auto& each) {
         report_if_stuck(pool, each.second);
         if (!may_wait(pool, each.second, time)) drop(each.second);
-        return each.second.body->is_dropped;
+        return each.second.body->state == job_state::dropped;
       });
       schedule_sweep(pool);
     });

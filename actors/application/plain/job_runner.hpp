@@ -27,6 +27,7 @@
 /// Receives: submit_job and drop_stopped_jobs. Sends: each job's `on_end` to its owner.
 
 #include "actors/application/calls/actor_request.hpp"
+#include "runtime/core/ensure.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <kj/function.h>
@@ -40,18 +41,30 @@
 
 namespace understudy::detail {
 
+enum class job_state {
+  waiting,  ///< Also the last state of a job for which no thread could be started.
+  running,  ///< The job's thread is inside `work`.
+  returned,
+  dropped
+};
+
 /// The data that the thread of a job sees. That thread may outlive the actor system, so this struct
 /// refers to no actor.
 struct job_body {
   kj::Function<void(std::stop_token)> work;
   running_work origin;  ///< What has started the job, and is blamed if the job crashes.
   std::shared_ptr<crash_recorder> recorder;
-  std::stop_token stop;                  ///< Is stopped when the owner ends.
-  bool observes_stop = false;            ///< True if the user's function takes the token.
-  std::atomic<bool> is_running = false;  ///< True while the job's thread is inside `work`.
-  bool has_run = false;
-  bool is_dropped = false;
+  std::stop_token stop;        ///< Is stopped when the owner ends.
+  bool observes_stop = false;  ///< True if the user's function takes the token.
+  std::atomic<job_state> state = job_state::waiting;
   std::exception_ptr thrown = {};
+
+  void start() { move(job_state::waiting, job_state::running); }
+  void end() { move(job_state::running, job_state::returned); }
+  void drop() { move(job_state::waiting, job_state::dropped); }
+
+ private:
+  void move(job_state from, job_state to) { ensure(state.exchange(to) == from); }
 };
 
 /// Keeps the object of an ended actor alive while its jobs run. A job should not use the object.

@@ -177,6 +177,7 @@ class partition_manager final : public supervisor {
     // Publishing fails for a view that is not newer.
     const auto previous = node().view();
     if (!node().views->publish(next)) return;
+    if (node().is_simulated()) next.check_invariants();
     node().ports.log->write(severity::info, "view_changed", {{"version", next.version}});
     for (const auto& each : next.nodes)
       if (const auto* known = previous->find(each.id); !known || known->address != each.address)

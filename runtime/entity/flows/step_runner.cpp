@@ -1,40 +1,11 @@
 // The runner lives for one transaction, in which one piece of the program, the *running code*,
-// executes: a handler, a step's function, an undo, or finished().
+// executes: a handler, a step's function, an undo, or finished(). on_input() or run_due() binds
+// that code to its step. The code's calls of next(), retry() and fail() only record what it asks
+// for, and advance() applies that afterwards.
 //
-// 1. The constructor loads the flow.
-// 2. on_input() or run_due() finds the step to which the running code belongs, its *owner*. The
-//    handler of a request has no owner, unless it joins the running step.
-// 3. The code may call next(), retry() or fail(), which only record its wish, the *verdict*. It may
-//    also call wait(), which keeps the step running until a later next().
-// 4. advance() applies the verdict, and makes the next function due.
-// 5. write() stores the flow.
-//
-// The status of a step moves as follows. A step without anything to undo skips UNDOING.
-//
-//   RUNNING -> DONE or FAILED -> UNDOING -> UNDONE or NOT_UNDONE
-//   FAILED  -> RUNNING, if the step is revived (see below)
-//
-// Terms:
-// - A step is *settled* once it is UNDONE or NOT_UNDONE.
-// - A step *may have acted* unless its answers prove that it has changed nothing. Only then does it
-//   need its undo.
-// - A *final* step cannot be undone, such as shipping. Once it has acted, the steps before it stay
-//   in effect too.
-// - An answer or a timer is *late* if its step has ended, or has cancelled that send.
-// - The sends of a step have *positions* from 1. The step has cancelled those up to
-//   `cancelled_through`.
-//
-// Four members describe the running code, and are not stored. `owner_` and `is_late_` say what the
-// code may do, and `verdict_` and `failure_` say what it wants:
-//
-//   owner_   is_late_  the running code        fail()                  next() and wait()
-//   no_step  false     is outside all steps    cancels the whole flow  see join_step()
-//   a step   false     belongs to that step    fails the step          act on the step
-//   a step   true      handles a late input    cannot move the flow    cannot move the flow
-//
-// fail() sets `failure_`, and so does a rejected answer, before its handler runs. next() and
-// retry() withdraw the failure, and wait() withdraws that of an answer. If it remains, advance()
-// fails the step.
+// A step *may have acted* unless its answers prove that it has changed nothing. Only then does it
+// need its undo. A *final* step cannot be undone, such as shipping. Once it has acted, the steps
+// before it stay in effect too.
 //
 // Revival. Suppose that a timeout fails the final step "ship", and that its late answer reports
 // that the parcel has left. Shipping cannot be undone, so the flow had better continue: it
@@ -63,7 +34,7 @@ namespace understudy::entities {
 
 namespace {
 
-/// The value of `owner_` for code that belongs to no step. No step has this number.
+/// No step has this number.
 constexpr std::uint64_t no_step = 0;
 /// The position in the step_tag of a timer. Only sends are numbered.
 constexpr std::uint32_t position_of_timer = 0;
@@ -81,11 +52,10 @@ void step_runner::on_input(message::StoredMessage::Reader input) {
     cause_ = cause::end_of_fan_out;
 
   // The input is late if its step has ended meanwhile. Its handler then cannot move the flow.
-  owner_ = input.getStep();
+  bind_to(input.getStep());
   auto* step = owner();
-  const bool has_step_ended =
-      step == nullptr || step->state == status::DONE || step->state == status::FAILED;
-  is_late_ = owner_ != no_step && has_step_ended;
+  const bool has_step_ended = step == nullptr || step->has_ended();
+  if (binding_ == binding::in_step && has_step_ended) binding_ = binding::late;
   if (step == nullptr) return;
 
   if (cause_ != cause::timer)
@@ -95,14 +65,14 @@ void step_runner::on_input(message::StoredMessage::Reader input) {
 }
 
 /// Records what `answer` tells about `step`, before the answer's handler runs.
-void step_runner::on_answer(started_step& step, message::StoredMessage::Reader answer) {
+void step_runner::on_answer(flow_step& step, message::StoredMessage::Reader answer) {
   const bool is_done = answer.getAnswer().isReply();
   const auto child = answer.getChildFlow();
 
   // A rejection proposes to fail the step, unless the step has cancelled that send. The handler can
   // still withdraw the failure, with next(), retry() or wait().
-  is_late_ |= answer.getPosition() <= step.cancelled_through;
-  if (!is_done && !is_late_) failure_ = {answer.getAnswer().getRejection(), answer.getErrorCode()};
+  if (answer.getPosition() <= step.cancelled_through) binding_ = binding::late;
+  if (!is_done && !is_late()) failure_ = {answer.getAnswer().getRejection(), answer.getErrorCode()};
   if (step.state == status::UNDOING) return;
 
   // Learn whether the step needs its undo. An abandoned send may have acted, and a child flow that
@@ -125,10 +95,10 @@ void step_runner::on_answer(started_step& step, message::StoredMessage::Reader a
 }
 
 /// Takes back the failure of `step`. The answer that is being handled is then no longer late.
-void step_runner::revive(started_step& step) {
+void step_runner::revive(flow_step& step) {
   phase_ = phase::RUNNING;
-  step.state = status::RUNNING;
-  is_late_ = false;
+  step.revive();
+  bind_to(step.number);
   is_cancelled_ = false;
   is_interrupted_ = false;
   failed_step_.clear();
@@ -142,7 +112,7 @@ void step_runner::skip_handler(std::string reason, std::string code) {
   if (auto* step = owner(); step != nullptr && step->state == status::UNDOING) {
     step->is_given_up = true;
     failure_.reset();
-  } else if (owner_ != no_step) {
+  } else if (binding_ != binding::outside) {
     fail(std::move(reason), std::move(code));
   }
 }
@@ -161,7 +131,7 @@ void step_runner::run_due(detail::invocation& run) {
   // The sends and timers of the function belong to its step.
   auto& step = last_unsettled();
   const auto* planned = entity_.find_step(step.name);
-  owner_ = step.number;
+  bind_to(step.number);
   if (due == function::UNDO) {
     step.is_given_up = planned == nullptr || !planned->undo;
     if (!step.is_given_up) planned->undo(run);
@@ -182,7 +152,7 @@ void step_runner::skip_due(detail::invocation& run, std::string reason, std::str
     end_flow(run);
     return;
   }
-  owner_ = last_unsettled().number;
+  bind_to(last_unsettled().number);
   skip_handler(std::move(reason), std::move(code));
 }
 
@@ -229,10 +199,9 @@ void step_runner::start() {
   reason_.clear();
   error_code_.clear();
   failed_step_.clear();
-  owner_ = no_step;
+  bind_to(no_step);
   is_cancelled_ = false;
   is_interrupted_ = false;
-  is_late_ = false;
 }
 
 std::string step_runner::current() const {
@@ -252,16 +221,15 @@ void step_runner::require(std::string_view name) {
   const auto& step = steps_.back();
   if (owner_ == step.number) return;
   if (step.is_leaving) throw refusal();
-  owner_ = step.number;
-  is_late_ = false;
+  bind_to(step.number);
 }
 
 void step_runner::refuse(const std::string& text) const {
   if (cause_ == cause::request) throw rejected{text};
 }
 
-step_runner::started_step* step_runner::join_step() {
-  if (owner_ == no_step && !current().empty()) {
+flow_step* step_runner::join_step() {
+  if (binding_ == binding::outside && !current().empty()) {
     // An answer or a timer from outside the steps could arrive at any step, and end the wrong one.
     if (cause_ != cause::request)
       throw std::logic_error{entity_.name +
@@ -269,28 +237,28 @@ step_runner::started_step* step_runner::join_step() {
                              "step; call require_step() first"};
 
     // A request acts on the running step.
-    if (!steps_.back().is_leaving) owner_ = steps_.back().number;
+    if (!steps_.back().is_leaving) bind_to(steps_.back().number);
   }
-  if (owner_ == no_step) refuse("no step of this " + entity_.name + " is running");
-  return is_late_ ? nullptr : owner();
+  if (binding_ == binding::outside) refuse("no step of this " + entity_.name + " is running");
+  return is_late() ? nullptr : owner();
 }
 
 void step_runner::next() {
   if (join_step() == nullptr) return;
-  verdict_ = verdict::next;
+  intent_ = intent::next;
   failure_.reset();
 }
 
 void step_runner::retry() {
-  if (owner_ == no_step) return;
-  verdict_ = verdict::retry;
+  if (binding_ == binding::outside) return;
+  intent_ = intent::retry;
   failure_.reset();
 }
 
 void step_runner::wait() {
   auto* step = join_step();
   // The handler of a late answer asks to keep waiting, so that answer has not completed the step.
-  if (is_late_ && owner() != nullptr) forbid_revival();
+  if (is_late() && owner() != nullptr) forbid_revival();
   if (step == nullptr) return;
   if (step->state == status::UNDOING)
     throw std::logic_error{entity_.name + " calls wait() in an undo, which no request can end"};
@@ -299,19 +267,19 @@ void step_runner::wait() {
   // has called fail() itself.
   step->is_waiting = true;
   step->is_leaving = false;
-  if (verdict_ == verdict::none) failure_.reset();
+  if (intent_ == intent::none) failure_.reset();
 }
 
 void step_runner::fail(std::string reason, std::string code) {
   // Late code cannot fail the step, which no longer depends on this input. But the handler has
   // judged the input to be a failure, so a step that has already failed must stay so.
-  if (is_late_) {
+  if (is_late()) {
     if (owner() != nullptr) forbid_revival();
     return;
   }
 
   // Code outside any step cancels the whole flow, which is possible only before its final step.
-  if (owner_ == no_step) {
+  if (binding_ == binding::outside) {
     if (phase_ != phase::RUNNING || steps_.empty() || due_ == function::FINISHED)
       return refuse("no step of this " + entity_.name + " is running");
     if (const auto* last = final_step(); last != nullptr)
@@ -319,7 +287,7 @@ void step_runner::fail(std::string reason, std::string code) {
           fmt::format("this {} cannot be cancelled, because its final step \"{}\" has started",
                       entity_.name, shown_step_name(entity_, last->name)));
   }
-  verdict_ = owner_ == no_step ? verdict::cancellation : verdict::failure;
+  intent_ = binding_ == binding::outside ? intent::cancellation : intent::failure;
   failure_ = {shortened(reason), std::move(code)};
 }
 
@@ -338,11 +306,11 @@ void step_runner::advance() {
   claim_work(step);
   has_changes_ |= step != nullptr;
 
-  // Apply the verdict of the running code.
-  if (verdict_ == verdict::cancellation) {
+  // Apply the intent of the running code.
+  if (intent_ == intent::cancellation) {
     is_cancelled_ = true;
     fail_step(earlier);
-  } else if (step != nullptr && !is_late_) {
+  } else if (step != nullptr && !is_late()) {
     conclude(*step, earlier);
   } else if (step != nullptr && (step->sent > earlier || cause_ == cause::end_of_fan_out)) {
     // The step has already cancelled its sends, but late code or a fan-out has added new ones
@@ -359,14 +327,14 @@ void step_runner::advance() {
 }
 
 /// Marks the sends and timers of the running code as the work of `step`, which may be null.
-void step_runner::claim_work(started_step* step) {
+void step_runner::claim_work(flow_step* step) {
   bool has_work = false;
   work_.claim([&](bool is_timer) -> std::optional<step_tag> {
     has_work = true;
 
     // Late code must not prolong its step, so its timers and its retries are dropped. Asking for
     // them also shows that the step has not succeeded, so it must not be revived.
-    if (is_late_ && (is_timer || verdict_ == verdict::retry)) {
+    if (is_late() && (is_timer || intent_ == intent::retry)) {
       if (step != nullptr) forbid_revival();
       return std::nullopt;
     }
@@ -377,13 +345,13 @@ void step_runner::claim_work(started_step* step) {
     return step_tag{step->number, is_timer ? position_of_timer : step->sent,
                     step->state == status::UNDOING};
   });
-  if (verdict_ == verdict::retry && !has_work && !is_late_)
+  if (intent_ == intent::retry && !has_work && !is_late())
     throw std::logic_error{entity_.name +
                            " calls retry(), but neither sends again nor sets a timer"};
 }
 
 /// Ends the step or undo `step`, if it has failed or has nothing left to wait for.
-void step_runner::conclude(started_step& step, std::uint32_t earlier) {
+void step_runner::conclude(flow_step& step, std::uint32_t earlier) {
   const bool is_undo = step.state == status::UNDOING;
   if (failure_ && is_undo)
     throw rejected{"the undo of a step has failed, and the flow waits: " + failure_->reason};
@@ -391,7 +359,7 @@ void step_runner::conclude(started_step& step, std::uint32_t earlier) {
 
   // next() drops what the step still waits for. An undo cancels nothing, because any of its
   // messages or timers could carry the refund.
-  if (verdict_ == verdict::next && !is_undo) {
+  if (intent_ == intent::next && !is_undo) {
     cancel_work(step, earlier);
     step.is_waiting = false;
     step.is_leaving = true;
@@ -405,10 +373,7 @@ void step_runner::conclude(started_step& step, std::uint32_t earlier) {
 
   // A step without sends has acted through its own function.
   step.may_have_acted |= step.sent == 0;
-  if (!is_undo)
-    step.state = status::DONE;
-  else
-    step.state = step.is_given_up ? status::NOT_UNDONE : status::UNDONE;
+  step.complete();
 }
 
 /// Fails the flow's last step with `failure_`, and turns the flow to undoing.
@@ -426,8 +391,9 @@ void step_runner::fail_step(std::uint32_t earlier) {
   // A cancellation or a timer says nothing about the step's own work, which may yet succeed.
   is_interrupted_ = is_cancelled_ || cause_ == cause::timer;
   // Remember whether the step needed more than its answers, for the case that it is revived.
-  step.is_waiting |= owner_ != no_step || step.dead_timers > 0 || work_.has_timer(step.number);
-  step.state = status::FAILED;
+  step.is_waiting |=
+      binding_ != binding::outside || step.dead_timers > 0 || work_.has_timer(step.number);
+  step.fail();
   cancel_work(step, earlier);
 
   phase_ = phase::UNDOING;
@@ -442,7 +408,7 @@ void step_runner::fail_step(std::uint32_t earlier) {
 /// Cancels the timers of `step`, and its sends up to the position `earlier`. The sends of the
 /// running code still leave. If the step has failed, however, the requests among them are cancelled
 /// as well, so that the undo does not wait for them.
-void step_runner::cancel_work(started_step& step, std::uint32_t earlier) {
+void step_runner::cancel_work(flow_step& step, std::uint32_t earlier) {
   step.cancelled_through = earlier;
   work_.cancel_timers_of(step.number);
   work_.cancel_effects_of(step.number, earlier);
@@ -460,7 +426,7 @@ void step_runner::choose_step() {
   const auto before = std::exchange(upcoming_, {});
   bool is_ahead = steps_.empty();
   for (const auto& each : entity_.steps) {
-    const bool has_started = std::ranges::count(steps_, each.stored_name, &started_step::name) > 0;
+    const bool has_started = std::ranges::count(steps_, each.stored_name, &flow_step::name) > 0;
     const bool was_upcoming = std::ranges::count(before, each.stored_name) > 0;
     if (!has_started && (is_ahead || was_upcoming)) upcoming_.push_back(each.stored_name);
     is_ahead = is_ahead || each.stored_name == steps_.back().name;
@@ -491,15 +457,8 @@ void step_runner::choose_undo() {
       has_changes_ = true;
       const bool may_undo = can_undo && !step->is_final && !is_before_final;
       if (has_acted && may_undo) {
-        // The undo gets a new number, so that late inputs of the step do not count for it.
         make_due(function::UNDO);
-        *step = {.name = step->name,
-                 .state = status::UNDOING,
-                 .number = due_number_,
-                 .may_have_acted = true,
-                 .has_undo = true,
-                 .run = step->run,
-                 .undo = {.start_ms = since_ms_}};
+        step->begin_undo(due_number_, since_ms_);
         return;
       }
 
@@ -507,7 +466,7 @@ void step_runner::choose_undo() {
       // acted and has left something that would need undoing. Otherwise it is simply UNDONE.
       const bool needs_undo =
           can_undo || step->has_undo || step->is_final || step->has_abandoned_child;
-      step->state = has_acted && needs_undo ? status::NOT_UNDONE : status::UNDONE;
+      step->settle(/*is_undone=*/!has_acted || !needs_undo);
     }
     is_before_final |= step->is_final && step->state == status::NOT_UNDONE;
   }
@@ -518,7 +477,7 @@ void step_runner::choose_undo() {
 void step_runner::record_times(std::string_view key, const trace_context& starter) {
   if (has_just_started_) trace_ = starter;
   for (auto& step : steps_) {
-    const auto end = [&](period& time, bool is_undo, bool is_done) {
+    const auto end = [&](flow_step::period& time, bool is_undo, bool is_done) {
       if (time.start_ms == 0 || time.end_ms != 0) return;
       time.end_ms = records_.records().now_ms();
       report_ended_work(records_,
@@ -553,7 +512,7 @@ void step_runner::make_due(function next_function) {
 /// - It waits for the answers of a failed step: the sends are cancelled again.
 /// Whatever leaves a step without its undo needs `abandons`.
 void step_runner::fail_for_operator(std::string reason, bool abandons) {
-  const auto require_abandon = [&](const started_step& step, const char* explanation) {
+  const auto require_abandon = [&](const flow_step& step, const char* explanation) {
     if (!abandons)
       throw rejected{fmt::format("the step \"{}\" of this {} {}",
                                  shown_step_name(entity_, step.name), entity_.name, explanation)};
@@ -594,13 +553,13 @@ void step_runner::fail_for_operator(std::string reason, bool abandons) {
     require_abandon(step,
                     "is already being undone; --abandon ends the flow without undoing that step");
     cancel_work(step, step.sent);
-    step.state = status::NOT_UNDONE;
+    step.settle(/*is_undone=*/false);
     due_ = function::NONE;
   } else {
     // The flow waits for the answers of a failed step, before it can start the undo.
     cancel_work(step, step.sent);
     if (abandons) {  // The missing answer could come from a child flow in its final step.
-      step.state = status::NOT_UNDONE;
+      step.settle(/*is_undone=*/false);
       step.is_final = true;
     }
   }
@@ -620,29 +579,34 @@ void count_dead_timer(outbox& records, message::StoredMessage::Reader timer) {
   records.put(section::summary, owner, to_bytes(copy));
 }
 
+void step_runner::bind_to(std::uint64_t number) {
+  owner_ = number;
+  binding_ = number == no_step ? binding::outside : binding::in_step;
+}
+
 // -- Queries
 
 /// Returns the step to which the running code belongs, or null if the flow is done with that step.
-step_runner::started_step* step_runner::owner() {
-  const auto found = std::ranges::find(steps_, owner_, &started_step::number);
+flow_step* step_runner::owner() {
+  const auto found = std::ranges::find(steps_, owner_, &flow_step::number);
   if (found == steps_.end() || found->is_settled() || !is_unfinished()) return nullptr;
   return &*found;
 }
 
 /// Returns the step that is running, or whose undo is next. There must be one.
-step_runner::started_step& step_runner::last_unsettled() {
+flow_step& step_runner::last_unsettled() {
   return *std::find_if(steps_.rbegin(), steps_.rend(),
                        [](const auto& each) { return !each.is_settled(); });
 }
 
-const step_runner::started_step* step_runner::final_step() const {
+const flow_step* step_runner::final_step() const {
   for (const auto& each : steps_)
     if (each.is_final && each.state != status::UNDONE) return &each;
   return nullptr;
 }
 
 /// Returns true if the flow may still need `step` or its undo, which this version lacks.
-bool step_runner::is_unknown(const started_step& step) const {
+bool step_runner::is_unknown(const flow_step& step) const {
   return !step.is_settled() && !step.is_given_up &&
          lacks_step(entity_, step.name, step.has_undo && phase_ == phase::UNDOING);
 }
@@ -668,10 +632,28 @@ flow_outcome step_runner::outcome() const {
 /// the first of them into the new partition 1, where the two would collide.
 std::string step_runner::id_of_send(const step_tag& tag, std::uint64_t type,
                                     std::string_view send_name) const {
-  const auto& name = std::ranges::find(steps_, tag.step, &started_step::number)->name;
+  const auto& name = std::ranges::find(steps_, tag.step, &flow_step::number)->name;
   return fmt::format("{}-{:x}-{:x}-{}", first_partition_, id_,
                      key_hash(fmt::format("{}/{}/{}/{}", name, tag.is_undo, type, send_name)),
                      tag.position);
+}
+
+void step_runner::check_invariants() const {
+  ensure(is_unfinished() || due_ == function::NONE, entity_.name);
+  ensure(due_ != function::STEP || phase_ == phase::RUNNING, entity_.name);
+  ensure(due_ != function::UNDO || phase_ == phase::UNDOING, entity_.name);
+  ensure(std::ranges::count(steps_, status::UNDOING, &flow_step::state) <= 1, entity_.name);
+  for (const auto& each : steps_) {
+    ensure(each.cancelled_through <= each.sent, each.name);
+    const bool is_last = &each == &steps_.back();
+    if (phase_ == phase::RUNNING)
+      ensure(each.state == status::DONE || (is_last && each.state == status::RUNNING), each.name);
+    else if (phase_ == phase::UNDOING)
+      ensure(each.state != status::RUNNING, each.name);
+    else
+      ensure(phase_ == phase::SUCCEEDED ? each.state == status::DONE : each.is_settled(),
+             each.name);
+  }
 }
 
 // -- Loading and storing

@@ -12,6 +12,7 @@
 /// could refuse the cancellation and ship, and the shop would lose the money.
 
 #include "runtime/entity/flows/flow_record.hpp"
+#include "runtime/entity/flows/flow_step.hpp"
 #include "runtime/entity/work/outbox.hpp"
 
 #include <string>
@@ -112,61 +113,49 @@ class step_runner final : public detail::step_control {
   /// the flow reaches that send again after a restore, also in another partition.
   std::string id_of_send(const step_tag& tag, std::uint64_t type, std::string_view send_name) const;
   void write(message::Flow::Builder out) const;
+  /// Throws invariant_violation if the flow is inconsistent. Call after advance().
+  void check_invariants() const;
 
  private:
   using phase = message::Flow::Phase;
   using function = message::Flow::Function;
-  using status = message::Flow::Step::Status;
-  struct period {
-    std::int64_t start_ms = 0;
-    std::int64_t end_ms = 0;
-  };
-  /// See message::Flow::Step.
-  struct started_step {
-    std::string name;
-    status state = status::RUNNING;
-    std::uint64_t number = 0;
-    std::uint32_t sent = 0;
-    bool is_waiting = false;
-    bool is_leaving = false;
-    bool may_have_acted = false;
-    std::uint32_t dead_timers = 0;
-    std::uint32_t cancelled_through = 0;
-    bool has_undo = false;
-    bool is_final = false;
-    bool is_given_up = false;
-    bool has_abandoned_child = false;
-    period run = {};
-    period undo = {};
-
-    bool is_settled() const { return state == status::UNDONE || state == status::NOT_UNDONE; }
+  using status = flow_step::status;
+  /// How the running code is bound to the steps, which decides what its calls do.
+  enum class binding {
+    outside,  ///< fail() cancels the whole flow. For next() and wait(), see join_step().
+    in_step,  ///< The calls act on the step `owner_`.
+    late      ///< That step has ended, or has cancelled the input. The code cannot move the flow.
   };
   struct step_failure {
     std::string reason;
     std::string code = {};
   };
   enum class cause { request, timer, answer, end_of_fan_out, due_function };
-  enum class verdict { none, next, retry, failure, cancellation };
+  /// What the running code has asked for, and advance() then applies.
+  enum class intent { none, next, retry, failure, cancellation };
 
-  started_step* owner();
-  started_step& last_unsettled();
+  /// Makes the running code a part of the step `number`, or of none for 0.
+  void bind_to(std::uint64_t number);
+  bool is_late() const { return binding_ == binding::late; }
+  flow_step* owner();
+  flow_step& last_unsettled();
   /// Returns the final step that has started and may act or have acted, or null.
-  const started_step* final_step() const;
-  bool is_unknown(const started_step& step) const;
+  const flow_step* final_step() const;
+  bool is_unknown(const flow_step& step) const;
   /// Returns the step or undo that the running code may end or hold, or null.
-  started_step* join_step();
+  flow_step* join_step();
   /// Rejects a request. A timer or an answer has nobody to tell, and continues.
   void refuse(const std::string& text) const;
-  void on_answer(started_step& step, message::StoredMessage::Reader answer);
-  void revive(started_step& step);
+  void on_answer(flow_step& step, message::StoredMessage::Reader answer);
+  void revive(flow_step& step);
   /// Makes the failure of the failed step permanent, whatever its remaining answers report.
   void forbid_revival() { is_interrupted_ = false; }
 
-  void claim_work(started_step* step);
+  void claim_work(flow_step* step);
   /// `earlier` is the position of the step's last send before this transaction.
-  void conclude(started_step& step, std::uint32_t earlier);
+  void conclude(flow_step& step, std::uint32_t earlier);
   void fail_step(std::uint32_t earlier);
-  void cancel_work(started_step& step, std::uint32_t earlier);
+  void cancel_work(flow_step& step, std::uint32_t earlier);
   void choose_step();
   void choose_undo();
   void make_due(function next_function);
@@ -180,7 +169,7 @@ class step_runner final : public detail::step_control {
   std::string reason_;
   std::string error_code_;
   std::string failed_step_;
-  std::vector<started_step> steps_;
+  std::vector<flow_step> steps_;
   std::vector<std::string> upcoming_;
   function due_;
   std::uint64_t due_number_;
@@ -196,9 +185,9 @@ class step_runner final : public detail::step_control {
   std::optional<flow_outcome> ended_;
 
   cause cause_ = cause::request;
-  std::uint64_t owner_ = 0;  ///< The number of the step to which the running code belongs, or 0.
-  bool is_late_ = false;     ///< True if that step has ended, or has cancelled the input.
-  verdict verdict_ = verdict::none;
+  binding binding_ = binding::outside;
+  std::uint64_t owner_ = 0;  ///< The number of the step, unless the binding is `outside`.
+  intent intent_ = intent::none;
   /// Why the step fails, unless the running code says otherwise.
   std::optional<step_failure> failure_;
 };

@@ -334,7 +334,18 @@ bool outbox::acknowledge(std::string_view channel, message::ChannelPosition::Rea
   put(section::head, channel, serialize_trimmed<message::ChannelPosition>([head](auto position) {
         position.setNumber(head);
       }));
+  if (environment_.checks_itself() && !environment_.is_multi_writer()) check_invariants(channel);
   return true;
+}
+
+void outbox::check_invariants(std::string_view channel) const {
+  const auto head = stored_position(get(section::head, channel))->getNumber();
+  const auto tail = stored_position(get(section::tail, channel))->getNumber();
+  const auto has = [&](auto number) {
+    return get(section::message, message_name(channel, number));
+  };
+  ensure(head <= tail && !has(head), channel, head, tail);
+  ensure(head == tail || (has(head + 1) && has(tail)), channel, head, tail);
 }
 
 std::optional<std::uint32_t> partition_of_dead_letter(std::string_view id) {

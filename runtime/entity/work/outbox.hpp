@@ -93,6 +93,9 @@ class outbox {
   /// Erases the messages of `channel` that are not after `through`.
   /// @returns false if nothing has changed.
   bool acknowledge(std::string_view channel, message::ChannelPosition::Reader through);
+  /// Throws invariant_violation unless `channel` has the messages between its head and its tail.
+  /// With several writers, a replica may lack some.
+  void check_invariants(std::string_view channel) const;
 
  private:
   /// Advances the position `name` in the section `part` for a new message, and returns the

@@ -9,6 +9,7 @@
 // relay does that partition's background work.
 #include "runtime/entity/work/work_index.hpp"
 
+#include "runtime/core/ensure.hpp"
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/entity/dispatcher.hpp"
 #include "runtime/entity/flows/flow_record.hpp"
@@ -484,6 +485,17 @@ bool work_index::may_await(const std::string& service) const {
     return work.scan_cursor || owes_answer || has_destination(work.channels) ||
            has_destination(work.effects);
   });
+}
+
+void work_index::check_invariants(std::uint32_t partition) const {
+  const std::lock_guard lock{mutex_};
+  const auto& work = partitions_.at(partition);
+  for (const auto& [name, backlog] : work.channels)
+    ensure(backlog.count > 0 && backlog.count <= backlog.last.number, name);
+  for (const auto& [name, queue] : work.effects) ensure(queue.size() > 0, name);
+  ensure(work.kept_replies <= work.timers.size());
+  ensure(work.timers.next_wake_ms().has_value() == (work.timers.size() > 0));
+  ensure(work.kept_replies > 0 || work.timers.bytes() == 0);
 }
 
 void work_index::set_blocked(std::string reason) {

@@ -197,6 +197,8 @@ class work_index {
   /// Returns true if a message or an effect waits for `service`, or must send an answer to it. Also
   /// returns true while the index is incomplete.
   bool may_await(const std::string& service) const;
+  /// Throws invariant_violation if the index of `partition` is inconsistent.
+  void check_invariants(std::uint32_t partition) const;
   /// Sets outbox_status::blocked.
   void set_blocked(std::string reason);
 

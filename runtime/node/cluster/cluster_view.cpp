@@ -1,5 +1,7 @@
 #include "runtime/node/cluster/cluster_view.hpp"
 
+#include "runtime/core/ensure.hpp"
+
 #include <algorithm>
 
 namespace understudy {
@@ -110,6 +112,16 @@ std::vector<std::string> view_cell::nodes_behind(std::uint64_t version, node_id 
 view_ptr view_cell::current() const {
   const std::lock_guard lock{mutex_};
   return current_;
+}
+
+void cluster_view::check_invariants() const {
+  for (const auto& each : nodes) ensure(find(each.id) == &each, each.name);
+  for (const auto& [group, placed] : placements)
+    for (const auto& row : placed.partitions) {
+      ensure(row.is_moving() || (row.joining.empty() && row.leaving.is_none()), group);
+      for (const auto replica : row.replicas)
+        ensure(std::ranges::count(row.replicas, replica) == 1, group);
+    }
 }
 
 bool view_cell::publish(cluster_view next) {

@@ -261,6 +261,9 @@ struct cluster_view {
                         std::int64_t issued_ms) const;
   std::uint32_t generation() const { return static_cast<std::uint32_t>(version >> 48); }
 
+  /// Throws invariant_violation if the view is inconsistent.
+  void check_invariants() const;
+
   friend bool operator==(const cluster_view&, const cluster_view&) = default;
 };
 

@@ -252,7 +252,9 @@ class entity_harness::partition final : public entities::dispatch_environment {
   void describe_dead_letter(message::StoredMessage::Reader letter) {
     // An abandoned flow leaves a dead letter too. That is no failure of the test, because the
     // entity has learned of it in its finished() function.
-    if (letter.getStep() == entities::no_function) return;
+    if (entities::stored_continuation::read(letter).due_number ==
+        entities::stored_continuation::no_function)
+      return;
 
     // Only the work of the application's own handlers has a type that the text could name.
     if (!entities::is_for_program(letter)) {

@@ -16,14 +16,6 @@
 // - The *summary* is the record with the entity's flow, its tables and its count of open requests.
 //   The names of the entity's other records begin with owner(), its type and key.
 // - A *procedure* is stored background work, for changes that exceed one log entry.
-//
-// Three fields say what a staged_message is, and two flags say whether it still leaves:
-// - A timer has no receiver class, an effect has `is_for_effect`, and a fan-out has a `table` other
-//   than 0. Anything else is a message to one entity.
-// - `is_dropped` means that it vanishes: a timer that was cancelled or set again, or work that the
-//   flow has refused in claim().
-// - `is_cancelled` means that it does not leave either, but that a sender who awaits its answer
-//   gets one, which reports the cancellation.
 #include "runtime/entity/entity_transaction.hpp"
 
 #include "runtime/core/records/erased_text_check.hpp"
@@ -62,7 +54,8 @@ void check_timer_type(const detail::receiver_info& entity, capnp::StructSchema t
 }
 
 /// Throws if the handler of `entity` has asked for a send or a timer that cannot work.
-void check_outgoing(const detail::receiver_info& entity, const detail::outgoing_message& message) {
+void check_outgoing(const detail::receiver_info& entity, const detail::outgoing_message& message,
+                    const effect_limits& limits) {
   constexpr std::int64_t plausible_ms_min = 100'000'000'000;  // In the year 1973.
   check_send_name(message.name);
 
@@ -77,9 +70,7 @@ void check_outgoing(const detail::receiver_info& entity, const detail::outgoing_
   } else if (!message.is_for_effect) {
     // A fan-out has no key of its own, because it takes the keys from rows.
     if (message.receivers == nullptr) detail::check_entity_key(message.key);
-    const bool has_limits = message.attempts_max != 0 || message.due_ms != 0 ||
-                            message.backoff_ms_min != 0 || message.backoff_ms_max != 0;
-    if (has_limits)
+    if (limits != effect_limits{} || message.due_ms != 0)
       throw std::logic_error{
           entity.name + " limits the message " + message.type.getShortDisplayName().cStr() +
           " to an entity, but only an effect has `attempts`, `within` and `backoff`: set a timer"};
@@ -212,12 +203,15 @@ void entity_transaction::check_texts() {
   texts.verify();
 }
 
-capnp::AnyPointer::Builder entity_transaction::add_outgoing(detail::outgoing_message message) {
-  check_outgoing(entity_, message);
+capnp::AnyPointer::Builder entity_transaction::add_outgoing(detail::outgoing_message message,
+                                                            const send_options& options) {
+  const auto limits = effect_limits::of(options);
+  check_outgoing(entity_, message, limits);
   request_budget::current()->charge_change(message.key.size() + message.name.size() +
                                            sizeof(counted_message_builder));
   staged_message staged{{std::move(message)},
-                        std::make_unique<counted_message_builder>(staged_segment_words)};
+                        std::make_unique<counted_message_builder>(staged_segment_words),
+                        limits};
   if (staged.receivers != nullptr) staged.table = staged.receivers->pin_for_fan_out();
 
   // Setting a timer replaces the one with the same type and name.
@@ -267,7 +261,7 @@ void entity_transaction::cancel_timer(const std::string& record_name) {
 
   // If this handler has set the timer, the staged one is dropped too.
   auto& position = staged->second;
-  if (position) outgoing_[*position].is_dropped = true;
+  if (position) outgoing_[*position].outcome = fate::dropped;
   position.reset();
 }
 
@@ -324,7 +318,7 @@ void entity_transaction::cancel(capnp::StructSchema type, std::string_view name,
   for (auto& each : outgoing_) {
     const bool is_cancellable =
         (each.is_for_effect || each.may_stay_open) && each.receivers == nullptr;
-    if (is_cancellable && each.type == type && each.name == name) each.is_cancelled = true;
+    if (is_cancellable && each.type == type && each.name == name) each.outcome = fate::cancelled;
   }
 }
 
@@ -337,10 +331,10 @@ void entity_transaction::cancel_timers() {
 
 void entity_transaction::claim(kj::FunctionParam<std::optional<step_tag>(bool)> tag_of) {
   for (auto& each : outgoing_) {
-    if (each.is_dropped) continue;
+    if (each.outcome == fate::dropped) continue;
     // The flow says to which step the send belongs, or that it must be dropped.
     const auto tag = tag_of(each.is_timer());
-    each.is_dropped = !tag;
+    if (!tag) each.outcome = fate::dropped;
     each.tag = tag.value_or(step_tag{});
 
     // The rest concerns only a timer that the flow has assigned to no step.
@@ -373,7 +367,7 @@ bool entity_transaction::awaits_answer(std::uint64_t step, std::uint32_t after) 
 
 bool entity_transaction::has_timer(std::uint64_t step) {
   for (const auto& each : outgoing_)
-    if (each.is_timer() && !each.is_dropped && each.tag.step == step) return true;
+    if (each.is_timer() && each.outcome != fate::dropped && each.tag.step == step) return true;
 
   // A stored timer counts unless this transaction has replaced or cancelled it.
   return std::ranges::any_of(stored_names(section::timer, owner()), [&](const std::string& name) {
@@ -520,7 +514,7 @@ void entity_transaction::check_result() {
 
 /// Locates the receiver, and serializes the message. Returns the size of the resulting changes.
 std::size_t entity_transaction::prepare(staged_message& staged) {
-  if (staged.is_dropped) return 0;
+  if (staged.outcome == fate::dropped) return 0;
   const auto limits = environment_.limits();
   staged.to = staged.is_timer() ? receiver_name{environment_.service_name(), entity_.name}
                                 : environment_.locate(staged);
@@ -673,9 +667,7 @@ void entity_transaction::fill(const staged_message& staged,
   sent.setIsUndo(staged.tag.is_undo);
 
   // The limits of an effect, and the time of a timer.
-  sent.setAttemptsMax(staged.attempts_max);
-  sent.setBackoffMillisMin(staged.backoff_ms_min);
-  sent.setBackoffMillisMax(staged.backoff_ms_max);
+  staged.limits.write(sent);
   if (staged.due_ms != 0) sent.setDueMillis(staged.due_ms);
 
   // Only the first sends of a handler continue its trace, so that the trace stays readable.
@@ -705,14 +697,14 @@ void entity_transaction::fill(const staged_message& staged,
 
 void entity_transaction::commit_message(const staged_message& staged, transaction_result& result) {
   const auto write = [&](message::StoredMessage::Builder sent) { fill(staged, sent); };
-  if (staged.is_dropped) return;
+  if (staged.outcome == fate::dropped) return;
   if (staged.is_timer()) {
     records_.put(section::timer, timer_name(owner(), staged.type.getProto().getId(), staged.name),
                  serialize<message::StoredMessage>([&](auto timer) {
                    timer.setCreatedMillis(run_.now_ms);
                    write(timer);
                  }));
-  } else if (staged.is_cancelled) {
+  } else if (staged.outcome == fate::cancelled) {
     // The send never leaves, but its sender still gets the answer that it waits for.
     const auto bytes = serialize<message::StoredMessage>(write);
     answer_as_cancelled(records_, *stored_message{bytes}, staged.is_for_effect);

@@ -9,6 +9,7 @@
 
 #include "runtime/entity/staged_requests.hpp"
 #include "runtime/entity/staged_table.hpp"
+#include "runtime/entity/work/stored_effect.hpp"
 
 #include <list>
 #include <map>
@@ -56,7 +57,8 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   step_runner& flow();
   staged_requests& requests();
 
-  capnp::AnyPointer::Builder add_outgoing(detail::outgoing_message message) override;
+  capnp::AnyPointer::Builder add_outgoing(detail::outgoing_message message,
+                                          const send_options& options) override;
   void cancel(capnp::StructSchema type, std::string_view name,
               detail::cancellable_sends sends) override;
   void cancel_timers() override;
@@ -72,12 +74,17 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   void log(std::string_view text) override;
 
  private:
+  enum class fate {
+    leaves,
+    cancelled,  ///< It does not leave, and a sender that awaits its answer learns that.
+    dropped     ///< It vanishes: a timer that was cancelled or set again, or work of late code.
+  };
   struct staged_message : detail::outgoing_message {
     std::unique_ptr<counted_message_builder> builder;
+    effect_limits limits;
     step_tag tag = {};
     std::uint64_t table = 0;  ///< For a fan-out.
-    bool is_cancelled = false;
-    bool is_dropped = false;  ///< Unlike a cancelled message, a dropped one has no answer.
+    fate outcome = fate::leaves;
     // Set by prepare().
     receiver_name to = {};
     std::uint32_t partition = 0;

@@ -3,8 +3,7 @@
 // *due*, under a new *due number*, and 0 means that none is due.
 //
 // handle() runs a handler, and then run_series() runs one due function after the other, until the
-// flow waits for something. A continuation carries the due number in its field `step`, and the
-// length of the series so far in `attempts`.
+// flow waits for something.
 //
 // A flow is *abandoned* if it ends with a step that may have acted and was not undone. A dead
 // letter then tells the operator. A *child* is a flow that a step of its *parent* has started by a
@@ -87,7 +86,7 @@ transaction_result handler_runner::transact(const entity_run& entity, const hand
   on_commit_(*result);
   // The flow contains a step that this version lacks, and so has no due function. The continuation
   // waits like any message that needs an upgrade, and then lets the flow go on.
-  if (result->is_blocked) send_continuation(entity, no_function);
+  if (result->is_blocked) send_continuation(entity, stored_continuation::no_function);
   return std::move(*result);
 }
 
@@ -198,12 +197,11 @@ std::uint64_t handler_runner::run_function(const entity_run& entity, const funct
   return 0;
 }
 
-void handler_runner::write_continuation(const entity_run& entity, std::uint64_t due_number,
+void handler_runner::write_continuation(const entity_run& entity, stored_continuation continuation,
                                         message::StoredMessage::Builder out) const {
-  out.setPurpose(message::StoredMessage::Purpose::CONTINUATION);
+  continuation.write(out);
   set_address(out.initSender(), {environment_.service_name(), entity.type.name}, entity.key);
   out.setReceiver(out.getSender());
-  out.setStep(due_number);
 }
 
 /// The letter only informs the operator. It names no function, so that discarding it changes no
@@ -211,7 +209,8 @@ void handler_runner::write_continuation(const entity_run& entity, std::uint64_t 
 void handler_runner::report_abandonment(const entity_run& entity, std::uint64_t due_number,
                                         std::string_view text) {
   if (!text.empty())
-    add_dead_continuation(entity, key_hash(sortable_hex(due_number)), no_function, text);
+    add_dead_continuation(entity, key_hash(sortable_hex(due_number)),
+                          stored_continuation::no_function, text);
 }
 
 void handler_runner::add_dead_continuation(const entity_run& entity, work_id work,
@@ -219,7 +218,7 @@ void handler_runner::add_dead_continuation(const entity_run& entity, work_id wor
   const auto letter = serialize<message::StoredMessage>([&](auto out) {
     out.setNumber(1);
     out.setCreatedMillis(records_.records().now_ms());
-    write_continuation(entity, due_number, out);
+    write_continuation(entity, {due_number}, out);
   });
   add_dead_letter(work, *stored_message{letter}, reason);
 }
@@ -229,20 +228,19 @@ void handler_runner::send_continuation(const entity_run& entity, std::uint64_t d
   if (due_number == 0) return;
   records_.send(environment_.service_name(), records_.records().partition().index,
                 [&](message::StoredMessage::Builder sent) {
-                  write_continuation(entity, due_number, sent);
-                  sent.setAttempts(count);
+                  write_continuation(entity, {due_number, count}, sent);
                 });
 }
 
 void handler_runner::continue_flow(const entity_run& entity,
                                    message::StoredMessage::Reader continuation, bool is_replay) {
-  if (is_replay && continuation.getStep() == no_function)
+  const auto [due_number, series_length] = stored_continuation::read(continuation);
+  if (is_replay && due_number == stored_continuation::no_function)
     throw rejected{"this dead letter only reports an abandoned flow; discard it"};
 
   // The count carries over, so that an endless series is detected across log entries.
-  function_series series{.due_number = continuation.getStep(),
-                         .start_bytes = written_bytes(),
-                         .count = continuation.getAttempts() + 1};
+  function_series series{
+      .due_number = due_number, .start_bytes = written_bytes(), .count = series_length + 1};
   series.due_number = run_function(entity, series, is_replay);
   run_series(entity, series);
 }

@@ -8,6 +8,7 @@
 /// program's code. If a function throws, its continuation is stored as the dead letter.
 
 #include "runtime/entity/entity_transaction.hpp"
+#include "runtime/entity/work/stored_work.hpp"
 
 namespace understudy::entities {
 
@@ -86,7 +87,7 @@ class handler_runner {
                              std::string_view reason);
   void send_continuation(const entity_run& entity, std::uint64_t due_number,
                          std::uint32_t count = 0);
-  void write_continuation(const entity_run& entity, std::uint64_t due_number,
+  void write_continuation(const entity_run& entity, stored_continuation continuation,
                           message::StoredMessage::Builder out) const;
   stored_record<message::EntitySummary> summary_of(const entity_run& entity) const;
 
@@ -97,8 +98,6 @@ class handler_runner {
   std::vector<std::string> events_;
 };
 
-/// The due number of a continuation that runs no function.
-inline constexpr std::uint64_t no_function = 1;
 /// The name of a step's function, an undo and finished() in log messages.
 inline constexpr const char* flow_function_label = "a function of a flow";
 

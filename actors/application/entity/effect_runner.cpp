@@ -19,10 +19,10 @@
 #include <understudy/entity.hpp>
 
 #include "actors/application/entity/attempt_trace.hpp"
-#include "runtime/core/backoff.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/outbox.hpp"
+#include "runtime/entity/work/stored_effect.hpp"
 #include "runtime/node/crashes/parking.hpp"
 
 #include <algorithm>
@@ -33,8 +33,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr duration effect_backoff_min = 100ms;
-constexpr duration effect_backoff_max = 60s;
+constexpr duration effect_backoff_min = effect_limits::default_backoff_min;
+constexpr duration effect_backoff_max = effect_limits::default_backoff_max;
 /// The pause of an effect that waits for its abandonment, or for the news of a crash.
 constexpr duration effect_recheck_delay = 1s;
 /// How much of an error's text is shown in the node's status, and how much the sender receives.
@@ -55,20 +55,6 @@ std::optional<std::string> reason_to_postpone(const detail::handler_info* handle
   const auto unknown = find_unknown_field(handler->request, *body);
   if (!unknown) return std::nullopt;
   return "has a pending message with " + *unknown + "; finish the upgrade";
-}
-
-/// Returns the delay after the attempt `number` of `effect`. Jitter from `random` spreads the
-/// retries of effects that have failed together.
-std::chrono::duration<double, std::milli> backoff_of(message::StoredMessage::Reader effect,
-                                                     std::uint32_t number, std::uint64_t random) {
-  const auto or_default = [](std::uint32_t ms, duration fallback) {
-    return ms != 0 ? ms * 1ms : fallback;
-  };
-  const auto first = or_default(effect.getBackoffMillisMin(), effect_backoff_min);
-  const auto longest =
-      std::max(first, or_default(effect.getBackoffMillisMax(), effect_backoff_max));
-  const auto jitter = 1 - static_cast<double>(random % 256) / 1024;  // From 0.75 to 1.
-  return backoff{first, longest}.delay(number - 1) * jitter;
 }
 
 }  // namespace
@@ -419,10 +405,13 @@ void effect_runner::on_attempt(const effect_id& id, const std::shared_ptr<attemp
 }
 
 void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& ended) {
-  const auto backoff =
-      backoff_of(*stored_message{ended->record}, ended->number, relay_.node().ports.random->next());
+  // Jitter, a factor from 0.75 to 1, spreads the retries of effects that have failed together.
+  const auto limits = effect_limits::read(*stored_message{ended->record});
+  const auto jitter = 1 - static_cast<double>(relay_.node().ports.random->next() % 256) / 1024;
+  const std::chrono::duration<double, std::milli> backoff =
+      limits.delay_after(ended->number) * jitter;
   const auto delay = detail::delay_ms(std::max(backoff, ended->requested_delay)) * 1ms;
-  const bool is_last = ended->number == stored_message(ended->record)->getAttemptsMax();
+  const bool is_last = limits.is_last_attempt(ended->number);
 
   // Show the failure in the node's status for as long as effects of this class are failing.
   if (!is_last && is_pending(id)) {

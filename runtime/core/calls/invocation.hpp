@@ -22,6 +22,10 @@
 #include <string_view>
 #include <vector>
 
+namespace understudy {
+struct send_options;
+}
+
 namespace understudy::detail {
 
 /// The maximum size of an entity's key, of a row's key, and of the name of a timer or send, in
@@ -41,9 +45,6 @@ struct outgoing_message {
   capnp::StructSchema type = {};
   std::string name = {};
   std::int64_t due_ms = 0;  ///< The time of a timer. The deadline of an effect, or 0.
-  std::uint32_t attempts_max = 0;
-  std::uint32_t backoff_ms_min = 0;  ///< 0 stands for the default, also in the next field.
-  std::uint32_t backoff_ms_max = 0;
   bool is_for_effect = false;
   bool may_stay_open = false;         ///< True if the receiver's handler takes a responder.
   table_access* receivers = nullptr;  ///< For send_each(): the table whose keys are the receivers.
@@ -75,7 +76,8 @@ class step_control {
 class entity_actions {
  public:
   /// Adds a message or a timer with an empty body, and returns the root of the body.
-  virtual capnp::AnyPointer::Builder add_outgoing(outgoing_message message) = 0;
+  virtual capnp::AnyPointer::Builder add_outgoing(outgoing_message message,
+                                                  const send_options& options) = 0;
   virtual void cancel(capnp::StructSchema type, std::string_view name, cancellable_sends sends) = 0;
   virtual void cancel_timers() = 0;
   virtual void erase() = 0;

@@ -16,6 +16,7 @@
 #include "runtime/core/ensure.hpp"
 #include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/speculation.hpp"
+#include "runtime/entity/work/stored_effect.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
@@ -53,9 +54,7 @@ void copy_marks(message::StoredMessage::Reader from, message::StoredMessage::Bui
   to.setTicket(from.getTicket());
   to.setPurpose(from.getPurpose());
   to.setNeedsHandler(from.getNeedsHandler());
-  to.setAttemptsMax(from.getAttemptsMax());
-  to.setBackoffMillisMin(from.getBackoffMillisMin());
-  to.setBackoffMillisMax(from.getBackoffMillisMax());
+  effect_limits::read(from).write(to);
 }
 
 std::string timer_name(std::string_view owner, std::uint64_t type, std::string_view name) {

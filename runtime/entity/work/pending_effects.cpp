@@ -1,5 +1,6 @@
 #include "runtime/entity/work/pending_effects.hpp"
 
+#include "runtime/entity/work/stored_effect.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 
 #include <fmt/format.h>
@@ -69,8 +70,7 @@ void pending_effects::fail_attempt(message::OutboxRequest::FailEffect::Reader at
   // Storing the number of the attempt, instead of adding 1, makes a repeated request harmless.
   if (!pending.exists() || attempt.getAttempt() <= pending->getAttempts()) return;
 
-  const bool is_last =
-      pending->getAttemptsMax() != 0 && attempt.getAttempt() >= pending->getAttemptsMax();
+  const bool is_last = effect_limits::read(*pending).is_last_attempt(attempt.getAttempt());
   if (!is_last) environment_.count(work_kind::effect, *pending, "retried");
   outbox_.put(section::effect, name, edited_copy(*pending, [&](auto changed) {
                 changed.setAttempts(attempt.getAttempt());

@@ -22,9 +22,8 @@
 /// | dead letter  | dead           | those of the failed work, and failure, failedMillis          |
 /// | note         | awaited        | envelope without body, marks, isCancelled, effectId          |
 ///
-/// The framework's own messages have a `purpose`. A continuation counts its functions in
-/// `attempts`. An abandonment, and a procedure that an operator has caused, have the operator's
-/// reason in `failure`.
+/// The framework's own messages have a `purpose`. An abandonment, and a procedure that an operator
+/// has caused, have the operator's reason in `failure`.
 
 #include "runtime/entity/work/work_tally.hpp"
 
@@ -42,6 +41,24 @@ inline bool is_cancellation(message::StoredMessage::Reader work) {
 inline bool is_continuation(message::StoredMessage::Reader work) {
   return work.getPurpose() == message::StoredMessage::Purpose::CONTINUATION;
 }
+
+/// The message with which an entity has the due function of its flow run later.
+struct stored_continuation {
+  /// The due number of a continuation that runs no function.
+  static constexpr std::uint64_t no_function = 1;
+
+  std::uint64_t due_number = 0;
+  std::uint32_t series_length = 0;  ///< The functions that have run without a wait so far.
+
+  static stored_continuation read(message::StoredMessage::Reader stored) {
+    return {stored.getStep(), stored.getAttempts()};
+  }
+  void write(message::StoredMessage::Builder out) const {
+    out.setPurpose(message::StoredMessage::Purpose::CONTINUATION);
+    out.setStep(due_number);
+    out.setAttempts(series_length);
+  }
+};
 
 inline bool is_abandonment(message::StoredMessage::Reader work) {
   return work.getPurpose() == message::StoredMessage::Purpose::ABANDONMENT;

@@ -311,7 +311,7 @@ class entity {
     (void)&detail::timer_registration<State, Message>;
     return run_->actions
         ->add_outgoing(
-            {.type = capnp::Schema::from<Message>(), .name = std::move(name), .due_ms = due_ms})
+            {.type = capnp::Schema::from<Message>(), .name = std::move(name), .due_ms = due_ms}, {})
         .template initAs<Message>();
   }
   /// @internal Refuses a bare delay, as in `timer<Expire>(5000)`, which would be due in 1970.
@@ -372,12 +372,10 @@ class entity {
          .type = capnp::Schema::from<Message>(),
          .name = options.name,
          .due_ms = options.within.count() == 0 ? 0 : detail::time_after(now_ms(), options.within),
-         .attempts_max = options.attempts,
-         .backoff_ms_min = detail::delay_ms(options.backoff.first),
-         .backoff_ms_max = detail::delay_ms(options.backoff.longest),
          .is_for_effect = To::kind_of_receiver == detail::receiver_kind::effect,
          .may_stay_open = detail::replies_later<To, Message>,
-         .receivers = receivers});
+         .receivers = receivers},
+        options);
   }
 
   detail::invocation* run_ = nullptr;

@@ -285,7 +285,8 @@ void write_work_item(message::WorkItem::Builder out, const entities::entity_host
   out.setFailedMillis(work.getFailedMillis());
   out.setCrashed(work.getHasCrashed());
   out.setIsReport(type.kind == work_kind::continuation && work.hasFailure() &&
-                  work.getStep() == entities::no_function);
+                  entities::stored_continuation::read(work).due_number ==
+                      entities::stored_continuation::no_function);
   if (work.getName().size() > 0) out.setName(work.getName());
   out.setCreatedMillis(work.getCreatedMillis());
   if (!work.hasRequest()) out.setDueMillis(work.getDueMillis());

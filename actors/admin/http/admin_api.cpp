@@ -29,6 +29,7 @@
 #include "actors/heartbeat/crash_reporter.hpp"
 #include "runtime/core/calls/temporary_key.hpp"
 #include "runtime/core/config/patterns.hpp"
+#include "runtime/core/users/idempotency_key.hpp"
 #include "runtime/entity/entity_host.hpp"
 
 #include <algorithm>

@@ -10,11 +10,11 @@
 // Three pauses limit the load: one for each read, one for each record, and a *rest* for each group.
 #include "actors/application/entity/watch_hub.hpp"
 
+#include "actors/application/entity/watch_pacer.hpp"
 #include "actors/client/gateway_client.hpp"
 #include "actors/client/subscription.hpp"
 #include "runtime/core/ensure.hpp"
 #include "runtime/core/timer.hpp"
-#include "runtime/core/token_bucket.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/partition_by_scope.hpp"
 #include "runtime/entity/work/stored_record.hpp"
@@ -35,23 +35,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// The share of the hub's rate that one read or one notification uses.
-constexpr duration hub_cost_per_step = 200us;
-constexpr duration hub_cost_per_byte = 10ns;
-/// How far the hub may run ahead of that rate, which allows a burst of 2,500 steps.
-constexpr duration hub_burst = 500ms;
-/// The pause after the notifications of one entity, for each notified watcher.
-constexpr duration entity_pause_per_watcher = 250us;
-/// The pause after a pass over the reads of one entity, for each read.
-constexpr duration entity_pause_per_read = 5us;
-/// The pause of one read for each byte that it has sent, which limits the time spent on encoding.
-constexpr duration read_pause_per_byte = 1us;
-/// The rest that each byte of a query's reply earns.
-constexpr duration group_rest_per_byte = 100ns;
 constexpr std::size_t group_batch_max = 32;
-/// The pauses after a read that another node has served, and after one that has failed.
-constexpr duration watch_poll_interval = 100ms;
-constexpr duration watch_retry_delay = 250ms;
 constexpr unsigned ticks_per_keep_alive = 5;
 /// The values of Invoke.pageBytesMax for the second and the last attempt at a page. A byte of text
 /// or data takes up to six bytes of JSON, so a small page fits into an event even if it ends with a
@@ -62,10 +46,6 @@ constexpr std::uint32_t single_row_page_bytes = 1;
 constexpr std::uint32_t normal_page_bytes = 0;
 /// The digest of every stale value, so that a watcher is told only once that it is stale.
 constexpr std::uint64_t stale_value_digest = 0;
-
-duration times(duration unit, std::size_t count) {
-  return unit * static_cast<std::int64_t>(count);
-}
 
 enum class read_kind {
   state,       ///< Reads the entity's state.
@@ -375,7 +355,7 @@ class watch_hub final : public node_actor {
         if (is_changed) read.state.mark_dirty();
         if (read.state.is_waiting() && read.has_ready_watcher()) queue_read(read);
       }
-      record.paused_until = now() + times(entity_pause_per_read, record.reads.size());
+      record.paused_until = now() + watch_pacer::pause_after_pass(record.reads.size());
     });
     after_or_next(record.paused_until - now(), pass);
   }
@@ -423,16 +403,14 @@ class watch_hub final : public node_actor {
   /// Starts the batches of the waiting groups as fast as the rate limit allows.
   void grant_turns() {
     for (; !turns_.empty(); turns_.pop_front()) {
-      if (const auto excess = rate_limit_.delay(now()); excess > 0s) {
+      if (const auto excess = pacer_.delay(now()); excess > 0s) {
         after(excess + 2ms, [this] { grant_turns(); });
         return;
       }
       start_batch(*turns_.front());
-      charge(times(hub_cost_per_step, turns_.front()->running));
+      pacer_.charge_reads(turns_.front()->running, now());
     }
   }
-
-  void charge(duration cost) { rate_limit_.consume(cost, now()); }
 
   void start_batch(read_group& group) {
     group.started_at = now();
@@ -505,32 +483,27 @@ class watch_hub final : public node_actor {
     const auto value = std::make_shared<watched_value>(
         watched_value{.bytes = std::move(result.reply), .index = result.index});
     const auto notified = is_done ? publish(read, value) : on_failure(read, result);
-    // The work depends on the larger of the reply and the events that were encoded from it.
-    const auto bytes =
-        std::max(value->bytes.size(), value->events[0].size() + value->events[1].size());
+    const watch_pacer::read_work work{
+        notified, std::max(value->bytes.size(), value->events[0].size() + value->events[1].size())};
 
     // If another node has served the read, the local commit hook may never report a change.
     read.is_remote = record.local_read_count() == read.local_reads;
     const bool is_polling = !is_done || read.is_remote || needs_confirmation;
     if (is_polling) read.state.mark_dirty();
 
-    // Pay for the work, so that watchers cannot take the CPU from writes.
+    // Pay for the work.
     if (group.is_limited)
-      charge(times(hub_cost_per_step, notified) + times(hub_cost_per_byte, bytes));
+      pacer_.charge_result(work, now());
     else if (is_polling)
-      group.rest += hub_cost_per_step;
-    if (read.handler != nullptr) group.rest += times(group_rest_per_byte, bytes);
+      group.rest += watch_pacer::rest_for_poll();
+    if (read.handler != nullptr) group.rest += watch_pacer::rest_for_query(work);
     record.paused_until =
-        std::max(record.paused_until, now()) + times(entity_pause_per_watcher, notified);
+        std::max(record.paused_until, now()) + watch_pacer::pause_after_result(work);
 
     // The read stays busy during its pause, so that no change starts it earlier.
-    duration pause = 0ms;
-    if (!is_done)
-      pause = watch_retry_delay;
-    else if (read.is_remote)
-      pause = watch_poll_interval;
-    if (notified > 0 && read.kind != read_kind::stream)
-      pause = std::max(pause, times(read_pause_per_byte, bytes));
+    duration pause = !is_done || read.is_remote ? watch_pacer::pause_of_poll(!is_done) : 0ms;
+    if (read.kind != read_kind::stream)
+      pause = std::max(pause, watch_pacer::pause_for_encoding(work));
     after_or_next(pause, [this, &read] {
       read.state.end();
       if (read.state.is_waiting()) schedule(*read.record);
@@ -687,8 +660,8 @@ class watch_hub final : public node_actor {
   gateway_client gateways_{*this};
   std::map<record_id, watched_record> records_;
   std::map<group_id, read_group> groups_;
-  std::deque<read_group*> turns_;       ///< The groups that wait for the rate limit.
-  token_bucket rate_limit_{hub_burst};  ///< Pays for the hub's reads and notifications.
+  std::deque<read_group*> turns_;  ///< The groups that wait for the rate limit.
+  watch_pacer pacer_;
   std::uint64_t tick_count_ = 0;
   metrics::gauge watchers_gauge_;
 };

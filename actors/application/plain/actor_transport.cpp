@@ -15,7 +15,7 @@
 #include "actors/client/late_reply.hpp"
 #include "runtime/core/calls/actor_options.hpp"
 #include "runtime/core/calls/invocation.hpp"
-#include "runtime/core/users/user_table.hpp"
+#include "runtime/core/users/idempotency_key.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/node/crashes/parking.hpp"
 

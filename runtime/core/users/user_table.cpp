@@ -1,14 +1,4 @@
-// The file has four parts, in this order:
-// 1. The validation of a user, and the conversion of the table from and to TOML.
-// 2. Logins. log_in() checks a secret once, and returns a `login`. find() looks that login up for
-//    each request, so that a change of the table also affects the open connections.
-// 3. revise_users(), which checks a change of the table and carries the revocations over. A
-//    *revocation* is a time, up to which the certificates issued for a name are invalid.
-// 4. The hashes of secrets and of idempotency keys.
-
 #include "runtime/core/users/user_table.hpp"
-
-#include <understudy/options.hpp>
 
 #include "runtime/core/calls/principal.hpp"
 #include "runtime/core/config/toml_file.hpp"
@@ -368,37 +358,6 @@ std::string hash_secret(std::string_view secret) {
       nullptr)
     throw std::runtime_error{"OpenSSL cannot compute SHA-256"};
   return fmt::format("{}{:02x}", secret_hash_prefix, fmt::join(digest, ""));
-}
-
-namespace {
-
-/// Returns the last 64 bits of the SHA-256 hash of `text`, but never 0, which means no key.
-std::uint64_t nonzero_hash(std::string_view text) {
-  const auto hash = hash_secret(text);
-  constexpr std::size_t hex_digits = 16;
-  const std::uint64_t number = std::stoull(hash.substr(hash.size() - hex_digits), nullptr, 16);
-  return std::max<std::uint64_t>(number, 1);
-}
-
-}  // namespace
-
-/// A number stands for itself, because the outside client sends its numeric keys as text.
-std::uint64_t idempotency_key(std::string_view text) {
-  if (text.empty()) return 0;
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-
-  // A text with a leading zero is hashed, so that "07" and "7" stay different keys.
-  const bool is_number = error == std::errc{} && end == text.end() && text.front() != '0';
-  return is_number ? number : nonzero_hash(text);
-}
-
-std::uint64_t idempotency_key_of(const std::string& user, const std::string& caller,
-                                 std::string_view key) {
-  // A user's name contains neither separator, and a caller's name contains no line feed.
-  const bool is_own = caller == user;
-  return nonzero_hash(user + (is_own ? ":" : "/" + caller + "\n") +
-                      std::to_string(idempotency_key(key)));
 }
 
 }  // namespace understudy

@@ -164,10 +164,4 @@ bool is_generated_secret(std::string_view text);
 /// Returns "sha256:" followed by the 64 hexadecimal digits of the hash of `secret`.
 std::string hash_secret(std::string_view secret);
 
-/// Returns the value of submit_options::idempotency_key for a `key` that `user` has given on behalf
-/// of `caller`. The hash is cryptographic, so that nobody can compute a key that collides with a
-/// key of another user or caller, and so fetch or block a foreign reply. Never returns 0.
-std::uint64_t idempotency_key_of(const std::string& user, const std::string& caller,
-                                 std::string_view key);
-
 }  // namespace understudy

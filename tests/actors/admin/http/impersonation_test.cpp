@@ -1,6 +1,7 @@
 // Tests how the HTTP API determines the caller. tests/system/auction/callers_test.py follows the
 // caller into the handler of a real node.
 #include "runtime/core/transport/entity_path.hpp"
+#include "runtime/core/users/idempotency_key.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "tests/actors/admin/http/admin_fixture.hpp"
 #include "tests/runtime/live/net/raw_http.hpp"

@@ -1,6 +1,6 @@
 #include "apps/cli/admin_client.hpp"
 
-#include "actors/admin/http/admin_responses.hpp"
+#include "actors/service_api/responses.hpp"
 #include "apps/cli/output.hpp"
 #include "apps/cli/server_screen.hpp"
 #include "runtime/core/backoff.hpp"

@@ -12,7 +12,8 @@ namespace understudy::tidy {
 namespace {
 
 /// The folders of actors/ whose code runs only on real machines.
-constexpr std::array<std::string_view, 2> outside{"actors/admin/", "actors/node/host/"};
+constexpr std::array<std::string_view, 3> outside{"actors/admin/", "actors/node/host/",
+                                                  "actors/service_api/"};
 
 bool simulated(const source_file& file) {
   const auto in = [&](std::string_view folder) { return file.in(folder); };

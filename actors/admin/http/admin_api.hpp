@@ -1,5 +1,6 @@
 #pragma once
-/// The route table of a node's HTTP API. A test compares it with docs/reference/commands.md.
+/// The route table of a node's HTTP API: the operator's routes, and those of service_api.
+/// A test compares it with docs/reference/commands.md.
 ///
 /// The handlers never block. A handler sends a message to an actor and responds when the actor
 /// replies. Service requests and probes are handled on the HTTP server's socket threads, so that
@@ -10,9 +11,9 @@
 #include <understudy/options.hpp>
 #include <understudy/service.hpp>
 
-#include "actors/admin/http/call_batcher.hpp"
 #include "actors/admin/http/dashboard_api.hpp"
 #include "actors/admin/status/node_status.hpp"
+#include "actors/service_api/service_api.hpp"
 #include "runtime/live/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
 
@@ -57,8 +58,6 @@ class admin_api {
  private:
   using snapshot_ptr = std::shared_ptr<const node_snapshot>;
 
-  /// Returns the rows for the clients of the services.
-  std::vector<route> client_routes() const;
   /// Returns the rows that describe the node and the cluster.
   std::vector<route> status_routes() const;
   /// Returns the rows that change the cluster.
@@ -68,35 +67,18 @@ class admin_api {
   void send_readiness(const routed_request& call) const;
   http_response judge_readiness(const node_snapshot& view) const;
   void send_status(const routed_request& call) const;
-  /// Executes a record-level request, or calls a plain actor.
-  void call_service(routed_request& call) const;
-  void call_entity(routed_request& call) const;
-  void watch_entity(routed_request& call) const;
-  /// Returns the entity that `call` addresses, or responds and returns nullopt.
-  std::optional<entity_target> find_entity(const routed_request& call) const;
-  /// Applies the request's options and the client's role, and submits the call.
-  void execute_call(const call_target& target, routed_request& call) const;
-  void reject_call(const routed_request& call, int status, const std::string& reason) const;
   /// Transfers the leadership of the service's partitions that this node leads to another node.
   void transfer_leaders(const routed_request& call) const;
   /// Collects the node's status from the admin actor and runs `callback` on the worker thread.
   void with_node_snapshot(const http_reply& reply,
                           std::function<void(const snapshot_ptr&)> callback,
                           const std::string& cause_of_silence = {}) const;
-  const service* find_service(std::string_view name) const;
-  const service_config* find_config(std::string_view service) const;
-  /// Returns true if the service is configured with replication. Uses the configuration, because
-  /// the status of the replicas is incomplete during a leader change.
-  bool is_replicated(std::string_view service) const;
-  std::uint32_t partitions_of(std::string_view service) const;
 
   node_ptr node_;
-  std::vector<service> services_;
-  std::vector<service_config> service_configs_;
+  service_api services_;
   std::vector<reported_service> reported_;
   status_extension extension_;
   std::vector<route> routes_;
-  mutable call_batcher calls_;
   mutable cluster_api cluster_;
   /// The response to /readyz for the latest snapshot. Only the worker thread accesses it.
   mutable struct {

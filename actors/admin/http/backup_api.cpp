@@ -2,8 +2,8 @@
 
 #include <understudy/record.hpp>
 
-#include "actors/admin/http/admin_responses.hpp"
 #include "actors/cluster/backup/backup_agent.hpp"
+#include "actors/service_api/responses.hpp"
 #include "messages/well_formed.hpp"
 #include "runtime/node/telemetry/audit.hpp"
 

@@ -2,8 +2,8 @@
 /// Carries the requests of the commands `backup` and `restore` over HTTP to a node's backup agent.
 /// The bodies are Cap'n Proto messages (backup.capnp). Every request needs the role `operate`.
 
-#include "actors/admin/http/route.hpp"
 #include "actors/cluster/backup/agent_client.hpp"
+#include "actors/service_api/route.hpp"
 
 namespace understudy::backup {
 

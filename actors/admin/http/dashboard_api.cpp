@@ -1,8 +1,8 @@
 #include "actors/admin/http/dashboard_api.hpp"
 
 #include "actors/admin/dashboard/dashboard_actor.hpp"
-#include "actors/admin/http/admin_responses.hpp"
 #include "actors/embedded_web_file.hpp"
+#include "actors/service_api/responses.hpp"
 
 namespace understudy {
 

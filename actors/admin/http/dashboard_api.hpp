@@ -2,7 +2,7 @@
 /// The HTTP handlers of the dashboard: the embedded files of the page, and GET /api/v1/cluster.
 
 #include "actors/admin/dashboard/cluster_json.hpp"
-#include "actors/admin/http/route.hpp"
+#include "actors/service_api/route.hpp"
 
 #include <array>
 #include <memory>

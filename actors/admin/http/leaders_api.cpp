@@ -1,7 +1,7 @@
 #include "actors/admin/http/leaders_api.hpp"
 
-#include "actors/admin/http/admin_responses.hpp"
 #include "actors/admin/status/admin_actor.hpp"
+#include "actors/service_api/responses.hpp"
 #include "runtime/core/json/json.hpp"
 
 #include <algorithm>

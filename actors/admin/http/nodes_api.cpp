@@ -9,10 +9,10 @@
 #include "actors/admin/http/nodes_api.hpp"
 
 #include "actors/admin/dashboard/dashboard_actor.hpp"
-#include "actors/admin/http/admin_responses.hpp"
 #include "actors/admin/status/cluster_health.hpp"
 #include "actors/cluster/metadata/founder.hpp"
 #include "actors/cluster/metadata/recovery_plan.hpp"
+#include "actors/service_api/responses.hpp"
 #include "messages/text.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/core/json/json.hpp"

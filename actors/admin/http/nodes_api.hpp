@@ -2,7 +2,7 @@
 /// The HTTP routes that change the nodes of the cluster, and the route from which commands learn
 /// the cluster view. GET /api/v1/nodes belongs to the dashboard, which collects the nodes' reports.
 
-#include "actors/admin/http/route.hpp"
+#include "actors/service_api/route.hpp"
 #include "runtime/node/controller_client.hpp"
 
 #include <string_view>

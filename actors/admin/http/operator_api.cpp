@@ -12,9 +12,9 @@
 
 #include "actors/admin/http/operator_api.hpp"
 
-#include "actors/admin/http/admin_responses.hpp"
 #include "actors/admin/status/entities/entity_reports.hpp"
 #include "actors/client/gateway.hpp"
+#include "actors/service_api/responses.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/core/backoff.hpp"
 #include "runtime/core/json/json.hpp"

@@ -6,7 +6,7 @@
 /// at once, or to one partition after another until a page is full. The node keeps no state between
 /// pages.
 
-#include "actors/admin/http/route.hpp"
+#include "actors/service_api/route.hpp"
 
 namespace understudy {
 

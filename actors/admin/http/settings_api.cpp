@@ -1,7 +1,7 @@
 #include "actors/admin/http/settings_api.hpp"
 
-#include "actors/admin/http/admin_responses.hpp"
 #include "actors/admin/http/nodes_api.hpp"
+#include "actors/service_api/responses.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/node/settings/node_settings.hpp"

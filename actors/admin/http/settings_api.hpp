@@ -5,7 +5,7 @@
 /// The node that receives a change checks it against the version that the change replaces. The
 /// controller commits the change only while that version is current, so the check still holds then.
 
-#include "actors/admin/http/route.hpp"
+#include "actors/service_api/route.hpp"
 
 #include <string_view>
 

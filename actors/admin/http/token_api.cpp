@@ -4,8 +4,8 @@
 
 #include "actors/admin/http/token_api.hpp"
 
-#include "actors/admin/http/admin_responses.hpp"
 #include "actors/admin/http/nodes_api.hpp"
+#include "actors/service_api/responses.hpp"
 #include "messages/text.hpp"
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/core/json/json.hpp"

@@ -1,7 +1,7 @@
 #pragma once
 /// The HTTP handlers that create, list and revoke join tokens.
 
-#include "actors/admin/http/route.hpp"
+#include "actors/service_api/route.hpp"
 #include "runtime/node/context.hpp"
 
 #include <string_view>

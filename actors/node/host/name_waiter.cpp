@@ -1,6 +1,6 @@
 #include "actors/node/host/name_waiter.hpp"
 
-#include "actors/admin/http/admin_responses.hpp"
+#include "actors/service_api/responses.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/live/net/io_loop.hpp"

@@ -13,7 +13,6 @@
 #include "actors/node/host/node_runner.hpp"
 
 #include "actors/admin/http/admin_api.hpp"
-#include "actors/admin/http/openapi.hpp"
 #include "actors/admin/status/admin_actor.hpp"
 #include "actors/cluster/metadata/metadata_group.hpp"
 #include "actors/node/components.hpp"
@@ -22,6 +21,7 @@
 #include "actors/node/host/shutdown_manager.hpp"
 #include "actors/node/program.hpp"
 #include "actors/node/vip_setup.hpp"
+#include "actors/service_api/openapi.hpp"
 #include "runtime/config_file/command_line.hpp"
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/core/config/node_endpoints.hpp"

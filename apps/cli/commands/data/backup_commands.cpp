@@ -1,8 +1,8 @@
 // The subcommands `backup` and `restore`.
-#include "actors/admin/http/admin_responses.hpp"
 #include "actors/admin/http/backup_api.hpp"
 #include "actors/cluster/backup/restore_backup.hpp"
 #include "actors/cluster/backup/take_backup.hpp"
+#include "actors/service_api/responses.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/command_table.hpp"
 #include "apps/cli/commands/cluster_target.hpp"

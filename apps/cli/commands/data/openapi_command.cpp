@@ -1,7 +1,7 @@
 // The subcommand `openapi`, which describes the HTTP API of the program.
-#include "actors/admin/http/openapi.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/program.hpp"
+#include "actors/service_api/openapi.hpp"
 #include "apps/cli/command_table.hpp"
 
 namespace understudy {

@@ -1,6 +1,6 @@
 #include "apps/cli/commands/data/replay_command.hpp"
 
-#include "actors/admin/http/admin_responses.hpp"
+#include "actors/service_api/responses.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/commands/data/loss_list.hpp"

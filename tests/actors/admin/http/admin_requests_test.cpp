@@ -1,7 +1,7 @@
 // Tests service requests through the HTTP admin API against a fake replica: JSON bodies,
 // acknowledgement and read options, status codes, and rejection of invalid requests.
-#include "actors/admin/http/admin_responses.hpp"
 #include "actors/node/program.hpp"
+#include "actors/service_api/responses.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "tests/actors/admin/http/admin_fixture.hpp"
 #include "tests/runtime/live/net/raw_http.hpp"

@@ -2,7 +2,7 @@
 // responses.
 #include <understudy/entity.hpp>
 
-#include "actors/admin/http/openapi.hpp"
+#include "actors/service_api/openapi.hpp"
 
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>

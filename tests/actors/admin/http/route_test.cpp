@@ -1,6 +1,6 @@
 // Walks the route table. The rows are the real ones, but each handler only responds with the index
 // of its row.
-#include "actors/admin/http/openapi.hpp"
+#include "actors/service_api/openapi.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/transport/entity_path.hpp"
 #include "runtime/node/settings/user_directory.hpp"

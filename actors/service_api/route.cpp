@@ -4,10 +4,10 @@
 //    that the row does not declare.
 // 3. Parse the body and run the row's handler, on the socket thread or on the worker.
 
-#include "actors/admin/http/route.hpp"
+#include "actors/service_api/route.hpp"
 
-#include "actors/admin/http/admin_responses.hpp"
 #include "actors/client/gateway.hpp"
+#include "actors/service_api/responses.hpp"
 #include "runtime/core/json/json.hpp"
 
 #include <capnp/dynamic.h>

@@ -1,11 +1,11 @@
 #pragma once
-/// The parts of the HTTP API that concern entities: addresses, watches as server-sent events, the
-/// description of the program, and dead letters. docs/reference/commands.md lists the paths.
+/// The parts of the HTTP API that concern entities: addresses, watches as server-sent events, and
+/// the description of the program. docs/reference/commands.md lists the paths.
 
 #include <understudy/config.hpp>
 #include <understudy/service.hpp>
 
-#include "actors/admin/http/route.hpp"
+#include "actors/service_api/route.hpp"
 
 #include <string>
 #include <vector>
@@ -65,10 +65,5 @@ void stream_entity(const node_context& node, const std::string& service,
 std::string describe_services(const node_context& node, const std::vector<service>& services,
                               const std::vector<service_config>& configs,
                               const http_request& request);
-
-/// Responds with a page of a service's dead letters, a message::DeadLetterList.
-void list_dead_letters(const routed_request& call);
-void replay_dead_letter(const routed_request& call);
-void discard_dead_letter(const routed_request& call);
 
 }  // namespace understudy

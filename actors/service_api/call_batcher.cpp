@@ -13,11 +13,11 @@
 // For a large body, the worker thread does steps 1 and 2, and for a large reply, step 4. A
 // *fallback* is the response that the HTTP server sends if no other one comes in time.
 
-#include "actors/admin/http/call_batcher.hpp"
+#include "actors/service_api/call_batcher.hpp"
 
-#include "actors/admin/http/admin_responses.hpp"
 #include "actors/client/gateway.hpp"
 #include "actors/client/late_reply.hpp"
+#include "actors/service_api/responses.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/node/crashes/parking.hpp"

@@ -1,4 +1,4 @@
-#include "actors/admin/http/admin_responses.hpp"
+#include "actors/service_api/responses.hpp"
 
 #include "runtime/core/calls/outcome.hpp"
 

@@ -1,6 +1,6 @@
-#include "actors/admin/http/http_access.hpp"
+#include "actors/service_api/http_access.hpp"
 
-#include "actors/admin/http/admin_responses.hpp"
+#include "actors/service_api/responses.hpp"
 #include "runtime/core/transport/entity_path.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/audit.hpp"

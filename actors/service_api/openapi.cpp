@@ -3,7 +3,7 @@
 // - openapi_writer adds a path with its operations for each public request and entity type.
 // - json_schema_writer translates each Cap'n Proto struct that an operation uses into JSON Schema.
 
-#include "actors/admin/http/openapi.hpp"
+#include "actors/service_api/openapi.hpp"
 
 #include "runtime/core/json/json_format.hpp"
 #include "runtime/core/transport/capnp_body.hpp"

@@ -1,11 +1,11 @@
 #pragma once
 /// The rows of the HTTP API's route table, and the one function that admits a request to its
-/// handler. admin_api.cpp has the table.
+/// handler. service_api.cpp and admin_api.cpp have the rows.
 ///
 /// A row declares all input that its handler uses, and serve_route() refuses any other input. If
 /// `?dry_run=true` or a misspelled `key` were ignored, the request would do more than was asked.
 
-#include "actors/admin/http/http_access.hpp"
+#include "actors/service_api/http_access.hpp"
 
 #include <capnp/message.h>
 #include <capnp/schema.h>
@@ -27,6 +27,9 @@ struct query_parameter {
   std::uint64_t min = 0;  ///< The range of a number.
   std::uint64_t max = 0;
 };
+
+/// The number of items in one page of a list.
+inline constexpr query_parameter page_limit{"limit", query_parameter::kind::number, 1, 1000};
 
 /// A body whose type depends on the path, or that is not JSON. The handler parses it.
 struct opaque_body {};

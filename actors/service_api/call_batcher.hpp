@@ -12,8 +12,8 @@
 #include <understudy/options.hpp>
 #include <understudy/service.hpp>
 
-#include "actors/admin/http/entity_api.hpp"
-#include "actors/admin/http/http_access.hpp"
+#include "actors/service_api/entity_api.hpp"
+#include "actors/service_api/http_access.hpp"
 #include "runtime/live/net/http/http_server.hpp"
 #include "runtime/node/context.hpp"
 

@@ -10,9 +10,8 @@
 // *early* watcher also hears of weaker evidence, such as a closed connection, which changes no
 // state.
 //
-// An *incarnation* is a number that identifies one start of a node's process. *Phi* is the
-// suspicion level of phi_accrual.hpp. The *reports* are the facts that a heartbeat carries besides
-// the sign of life, such as the sender's free disk space.
+// *Phi* is the suspicion level of phi_accrual.hpp. The *reports* are the facts that a heartbeat
+// carries besides the sign of life, such as the sender's free disk space.
 #include "actors/heartbeat/heartbeat_monitor.hpp"
 
 #include "actors/heartbeat/clock_skew_monitor.hpp"

@@ -4,10 +4,6 @@
 //
 // - A *receiver* is anything that a message can address: an entity type, an effect or a plain
 //   actor.
-// - A *hidden* record is one that the framework stores for entities, such as a timer or a message.
-// - The *work index* lists the hidden records that call for work, and the *relay* is the actor that
-//   does that work.
-// - The *watch hub* is the actor that tells watchers when an entity has changed.
 
 #include "actors/node/entity_setup.hpp"
 

@@ -8,9 +8,7 @@
 // The file defines these from the leaves up: the `*_child()` functions each describe one child of a
 // supervisor. The public validation functions and the lists of services come last.
 //
-// A *plain actor* is an actor of the program that stores no records. A *singleton* is a plain actor
-// that runs on only one node at a time. A *gateway* takes the node's requests to one service. A
-// child's *drain timeout* is the time that it gets to stop before it is killed.
+// A child's *drain timeout* is the time that it gets to stop before it is killed.
 
 #include "actors/node/program.hpp"
 

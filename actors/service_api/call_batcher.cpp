@@ -1,6 +1,5 @@
 // A *call* is one HTTP request to a service. Its target is either an entity, or a *record-level*
-// request type, whose handler works on the service's records directly. The *gateway* is the actor
-// that routes a service's requests to their partitions.
+// request type, whose handler works on the service's records directly.
 //
 // The steps of a small call, with the thread of each:
 // 1. Socket thread: execute() finds the open batch, and batch::add() parses and authorizes the

@@ -10,17 +10,12 @@
 //    is the number of the last handled message. A repeated delivery is thus recognized.
 // 3. ACKNOWLEDGE erases it at the sender.
 //
-// An *effect* is a call to an outside system. FETCH_EFFECTS reads it, the relay runs it, and
-// FINISH_EFFECT or FAIL_EFFECT records the result. FIRE_TIMERS runs what is due. The other requests
-// serve backups, and operators who deal with *dead letters*, the messages that have failed.
+// FETCH_EFFECTS reads an effect, the relay runs it, and FINISH_EFFECT or FAIL_EFFECT records the
+// result. FIRE_TIMERS runs what is due. The other requests serve backups, and operators who deal
+// with dead letters.
 //
 // A request that calls view_.read_only() needs no log entry. One that calls view_.use_reserve()
 // frees space, and so is accepted even by a node whose memory or disk is full.
-//
-// Further terms:
-// - The *work index* is the local replica's in-memory list of pending work.
-// - A *procedure* is stored background work, which fires like a timer.
-// - A *slice* is the time for which one request may run handlers. The rest waits for the next.
 #include "runtime/entity/builtin_requests.hpp"
 
 #include "runtime/entity/node_environment.hpp"

@@ -7,19 +7,14 @@
 // 4. An operator replays or discards a dead letter.
 //
 // Terms:
-// - A *channel* carries the messages from one partition to another, in order. The result of a
-//   message returns to its sender as another message, the *answer*.
-// - A request is *open* if its handler has returned, and a later handler will reply. A client names
-//   its open request by an id, and a sending entity names it by a number, the *ticket*.
+// - A client names its open request by an id, and a sending entity names it by a number, the
+//   *ticket*.
 // - A *flow* is a saga: a series of *steps*, whose *undos* run backwards after a failure. The
 //   answers and timers that a step has caused are its *inputs*.
 // - Three messages come from the framework, and not from the program. A *cancellation* ends an open
 //   request. An *abandonment* passes an operator's `entities fail --abandon` on to the flow that
 //   serves a request. A *continuation* runs the next function of a flow.
-// - A *procedure* is stored background work, which fires like a timer. The schema calls it a Job.
-//   An entity has a *resume procedure* for as long as messages to it are set aside.
-// - Work is *parked* if it does not run: for a while after a crash (parking.hpp), or for good,
-//   because an operator has asked for that, or because it has crashed two nodes.
+// - An entity has a *resume procedure* for as long as messages to it are set aside.
 #include "runtime/entity/dispatcher.hpp"
 
 #include "runtime/core/calls/outcome.hpp"

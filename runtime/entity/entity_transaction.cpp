@@ -9,13 +9,11 @@
 // Terms:
 // - A *send* is a staged message to an entity, or to an *effect*, which calls an outside system. A
 //   *fan-out* is a send to every entity that the rows of a table name.
-// - The result of a send returns as a message, the *answer*. While the entity awaits an answer, it
-//   stores a *note* of the send (awaited_sends.hpp).
-// - A *flow* is a saga of *steps*. A send carries the number of its step and its *position* among
-//   that step's sends, from 1. Both are 0 outside steps.
+// - While the entity awaits an answer, it stores a *note* of the send (awaited_sends.hpp).
+// - A send carries the number of its step and its *position* among that step's sends, from 1. Both
+//   are 0 outside steps.
 // - The *summary* is the record with the entity's flow, its tables and its count of open requests.
 //   The names of the entity's other records begin with owner(), its type and key.
-// - A *procedure* is stored background work, for changes that exceed one log entry.
 #include "runtime/entity/entity_transaction.hpp"
 
 #include "runtime/core/records/erased_text_check.hpp"

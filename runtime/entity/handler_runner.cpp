@@ -1,13 +1,12 @@
-// A *flow* is an entity's saga. Its *functions* are the program's code for each step, for each
-// undo, and finished(). A transaction never calls one directly. It only marks the next function as
-// *due*, under a new *due number*, and 0 means that none is due.
+// The *functions* of a flow are the program's code for each step, for each undo, and finished(). A
+// transaction never calls one directly. It only marks the next function as *due*, under a new *due
+// number*, and 0 means that none is due.
 //
 // handle() runs a handler, and then run_series() runs one due function after the other, until the
 // flow waits for something.
 //
-// A flow is *abandoned* if it ends with a step that may have acted and was not undone. A dead
-// letter then tells the operator. A *child* is a flow that a step of its *parent* has started by a
-// request.
+// A dead letter tells the operator of an abandoned flow. A *child* is a flow that a step of its
+// *parent* has started by a request.
 #include "runtime/entity/handler_runner.hpp"
 
 #include "runtime/core/calls/outcome.hpp"

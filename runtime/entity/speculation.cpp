@@ -5,9 +5,6 @@
 // 2. run_wave() runs them on several threads, while the loop waits. Each reads the records through
 //    a recording_view, which remembers the results.
 // 3. Back on the loop, each later commit() validates one early_run, and writes its changes.
-//
-// A *slice* is the time for which the loop executes requests before it does other work. A *serial*
-// is a number that is unique in a partition, from which handlers draw ids.
 #include "runtime/entity/speculation.hpp"
 
 #include "runtime/core/coverage.hpp"

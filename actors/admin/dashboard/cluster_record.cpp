@@ -4,8 +4,8 @@
 // - Requests and events come as increments. The *cursor* of a node marks how far the record has
 //   them, and a report is added only if it starts exactly there.
 //
-// An *incarnation* is one run of a node's process. A new incarnation counts from zero, so the
-// record *retires* the figures of the previous one: it keeps them among the `former_` members.
+// A new incarnation counts from zero, so the record *retires* the figures of the previous one: it
+// keeps them among the `former_` members.
 
 #include "actors/admin/dashboard/cluster_record.hpp"
 

@@ -1,9 +1,6 @@
 // node_list_writer combines three inputs. The cluster view lists the nodes and the assignments,
 // cluster_health says which nodes are reachable, and the controller's report, if there is one, has
 // the progress of the moves. The functions before the class derive the notes for the operator.
-//
-// A *row* is the assignment of one partition to its nodes. A *move* replaces one of these nodes by
-// another, and a *drain* moves all replicas off a node.
 
 #include "actors/admin/status/node_list.hpp"
 

@@ -1,6 +1,5 @@
 // A node may store many partitions of a service, and each replica reports a ServiceStatus of its
-// own. fill_partitioned() sums them up in one ServiceStatus for the whole service. A *proxy* stands
-// in for a partition that the node does not store, and so adds nothing to the sums.
+// own. fill_partitioned() sums them up in one ServiceStatus for the whole service.
 
 #include "actors/admin/status/partition_status.hpp"
 

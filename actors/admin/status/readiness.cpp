@@ -5,7 +5,6 @@
 //   replica that runs it, and from there reach a quorum. See the section "Links".
 //
 // The parameter `view` is the admin actor's node_snapshot, and the cluster view is `view.cluster`.
-// A *row* is the assignment of one partition to its nodes.
 
 #include "actors/admin/status/readiness.hpp"
 

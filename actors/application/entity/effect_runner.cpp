@@ -12,8 +12,7 @@
 // orders it among the effects of other partitions, by this node's clock.
 //
 // Each destination has a fixed number of *slots*, which limit its concurrent attempts. Its queue
-// has two *lines* that share the slots: one for first attempts, and one for retries. An effect is
-// *abandoned* if it ends without a result, because of its deadline or its limit on attempts.
+// has two *lines* that share the slots: one for first attempts, and one for retries.
 #include "actors/application/entity/effect_runner.hpp"
 
 #include <understudy/entity.hpp>

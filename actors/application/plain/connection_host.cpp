@@ -8,7 +8,7 @@
 //
 // All connections of a port share a bound on pending calls (port_calls.hpp). The actor's start(),
 // its stop() and each piece of input may start calls, and so need *room* under that bound. Without
-// room, the connection queues for a *turn*. A *job* is work of the actor on another thread.
+// room, the connection queues for a *turn*.
 //
 // `turn_` has three states. It is null while the connection needs no turn. take_room() creates it
 // when the port has no room, and the connection then waits. The port sets `granted` when the turn

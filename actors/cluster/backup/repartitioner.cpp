@@ -1,15 +1,10 @@
 // A restore calls survey() for each block of the file, and then finish_survey(). In a second pass,
 // it calls rewrite() for each block, and finally write_positions().
 //
-// - A *hidden record* is one that the framework stores for entities, such as a timer. Its *section*
-//   says which kind of record it is.
+// - The *section* of a hidden record says which kind of record it is.
 // - The *parts* of an old partition are the new partitions into which it is split.
-// - The *home* of a record is its new partition.
-// - A *channel* carries numbered messages from one partition to another. The sender stores the
-//   messages, a *tail* for the newest one, and a *head* for those that are delivered. The receiver
-//   stores its progress in an *inbox*.
-// - A *serial* is a partition's counter for ids.
-// - A *procedure* is stored work that takes many steps, such as a broadcast.
+// - For each channel, the sender stores the messages, a *tail* for the newest one, and a *head* for
+//   those that are delivered. The receiver stores its progress in an *inbox*.
 
 #include "actors/cluster/backup/repartitioner.hpp"
 

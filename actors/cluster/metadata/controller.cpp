@@ -7,10 +7,6 @@
 //    a write is pending.
 // 4. Output: the new view, the replies to the commands, and the notices for `status`.
 // 5. The notices that follow from the view alone.
-//
-// A *move* adds a replica to a partition or removes one, and the nodes that take part send
-// *reports* on its progress. The *room* of a node is its free memory and disk space. A node is
-// *absent* while the controller does not hear it.
 
 #include "actors/cluster/metadata/controller.hpp"
 

@@ -1,10 +1,6 @@
 // The controller calls two functions in each step. apply_command() passes a command to its rule,
 // most of which are in the other `*_rules` files. reconcile() then does the work that needs no
 // command.
-//
-// The *view* lists the cluster's nodes, and has an *assignment* (`row`) for each partition: the
-// versioned list of the nodes that store it. A *move* adds a node to an assignment or removes one,
-// in the steps of placement/move_steps.hpp.
 
 #include "actors/cluster/metadata/controller_rules.hpp"
 

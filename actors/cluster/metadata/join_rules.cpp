@@ -8,9 +8,6 @@
 // - With a *join token*, which is a secret that an operator has created. The node sends a signing
 //   request, and the cluster's certificate *authority* issues the certificate. The view then *pins*
 //   the node to that one key (`key_hash`).
-//
-// A *witness* is a node that votes, but stores no records. A node is *absent* while the controller
-// does not hear it.
 
 #include "actors/cluster/metadata/join_rules.hpp"
 

@@ -6,9 +6,8 @@
 // 3. Each partition is added to the plan if it cannot go on without the lost nodes. plan_by_logs()
 //    decides that for a Raft group, and plan_by_assignment() for the other groups.
 //
-// A `row` is the assignment of one partition in the view: the list of the nodes that store it.
 // During a move, `row.previous` has the replicas from before the move. A replica is *incomplete*
-// while it still waits for its group's data. A *witness* votes, but stores no records.
+// while it still waits for its group's data.
 
 #include "actors/cluster/metadata/recovery_plan.hpp"
 

@@ -1,6 +1,4 @@
-// The *view* is the cluster's versioned list of nodes, assignments and settings. The *metadata
-// group* is the Raft group that stores it, and the *controller* is the actor that edits it. A node
-// without a committed view uses a *provisional* one, which it has built from its file.
+// A node without a committed view uses a *provisional* one, which it has built from its file.
 //
 // A new view takes this path through the agent:
 //

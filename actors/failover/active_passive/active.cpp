@@ -20,9 +20,7 @@
 // | draining | `draining_` | yes | finish(), or a higher-ranked active peer |
 // | ending | is_ending() | no | finish() |
 //
-// view() is this node's record of the group (group_tracker.hpp). The *workload* is what the node
-// runs because it is active, such as the operator's hook `active`. A node is *reluctant* if it
-// should become active only for lack of another node.
+// view() is this node's record of the group (group_tracker.hpp).
 #include "actors/failover/active_passive/active.hpp"
 
 #include "runtime/core/timer.hpp"

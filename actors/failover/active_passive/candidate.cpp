@@ -7,8 +7,7 @@
 // Any failure ends in abandon_candidacy().
 //
 // view() is this node's record of the group (group_tracker.hpp), and takeover() applies
-// takeover_rules.hpp to that record. handoff() is what the previous role has passed on. The
-// *granters* are the nodes that vote on the lease, and to *fence* a peer is to stop it by force.
+// takeover_rules.hpp to that record. handoff() is what the previous role has passed on.
 #include "actors/failover/active_passive/candidate.hpp"
 
 #include <caf/actor_system.hpp>

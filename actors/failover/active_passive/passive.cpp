@@ -7,8 +7,7 @@
 // after the node's start.
 //
 // view() is this node's record of the group (group_tracker.hpp). If a component outside the group
-// chooses the active node (group::selector_name), only the *selected* node campaigns. A node is
-// *reluctant* if it should become active only for lack of another node.
+// chooses the active node (group::selector_name), only the *selected* node campaigns.
 #include "actors/failover/active_passive/passive.hpp"
 
 #include "runtime/core/timer.hpp"

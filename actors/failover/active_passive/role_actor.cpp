@@ -7,14 +7,11 @@
 // Terms:
 // - view() is this node's record of the group (group_tracker.hpp). node().view() is the *cluster
 //   view*, which lists the cluster's nodes.
-// - The *granters* are the nodes that vote on the lease (lease_rules.hpp).
-// - To *fence* a peer is to stop it by force. A candidate fences each *rival*, a peer that could be
-//   active, unless the rival *consents* to the takeover (takeover_rules.hpp).
-// - An *obstacle* is a reason why this node could not take over. The *workload* is what the active
-//   node runs for its clients.
+// - A candidate fences each *rival*, a peer that could be active, unless the rival *consents* to
+//   the takeover (takeover_rules.hpp).
+// - An *obstacle* is a reason why this node could not take over.
 // - A peer is *stopped* from its fence or its announced shutdown until it is heard again.
 // - A *nonce* is a random number that identifies one start of a node.
-// - A node is *reluctant* if it should become active only for lack of another node.
 // - The *hook* is the operator's program `active`, which draws the clients to a node that has
 //   become active. The hook that ends last wins, so the active node repeats its own after a peer's.
 #include "actors/failover/active_passive/role_actor.hpp"

@@ -6,11 +6,10 @@
 // 3. While roles come and go (spawn_role(), on_role_exited()), the supervisor passes changed
 //    conditions to the role (update_conditions()), answers lease requests, and reports the status.
 //
-// The *conditions* are the local facts that can keep a node from being active (node_conditions).
-// The *granters* are the nodes that vote on the lease, and the *assignment* is their list in the
-// cluster view. A *promise* is a granter's last grant, stored on disk. A granter *counts* once it
-// has *merged*, that is, learned the promises of the other granters (promise_merge.hpp). An
-// *exclusion* is a reason, taken from the cluster view, why this node must not campaign.
+// The *conditions* are the local facts that can keep a node from being active (node_conditions). A
+// granter *counts* once it has *merged*, that is, learned the promises of the other granters
+// (promise_merge.hpp). An *exclusion* is a reason, taken from the cluster view, why this node must
+// not campaign.
 #include "actors/failover/active_passive/role_supervisor.hpp"
 
 #include "actors/failover/active_passive/active.hpp"

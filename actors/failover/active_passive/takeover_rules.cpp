@@ -1,7 +1,6 @@
 // Terms, besides those of the header:
 // - `view_` is this node's record of the group, and `cluster_` is the cluster view.
-// - The *granters* are the nodes that vote on the lease. The *rivals* are those of them that could
-//   be active.
+// - The *rivals* are the granters that could be active.
 // - An *overrule* is an operator's `guard takeover`, which lifts the waits after a start.
 // - A *selector* is a component outside the group that chooses the active node. Without one, the
 //   group elects by priority.

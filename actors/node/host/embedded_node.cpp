@@ -4,7 +4,6 @@
 // - The *node's thread* takes the part that the main thread has in `understudy::main`. It executes
 //   run(), which configures and starts the node, and then waits for a request to stop. The
 //   functions of node_owner, such as on_up(), are called on this thread.
-// - The *event loop* runs the node's actors, and with them the program's handlers.
 // - The *thread of the callbacks* runs the program's callbacks (embedded_transport.hpp).
 //
 // No thread may wait for a thread that waits for it. That is why stop() and release() first check

@@ -8,8 +8,7 @@
 //
 // A vote is *uncertain* if the voter may have lost entries that it had acknowledged
 // (voting_rules.hpp). Files are *rolled back* if they are older than what the replica has
-// acknowledged, as after the restore of a backup. The *assignment* is the cluster view's list of
-// the group's replicas.
+// acknowledged, as after the restore of a backup.
 #include "actors/replication/leader_follower/candidate.hpp"
 
 #include "actors/replication/leader_follower/election/vote_messages.hpp"

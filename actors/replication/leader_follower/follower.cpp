@@ -7,12 +7,8 @@
 // 4. on_log_matched() advances the commit index.
 // 5. on_durable() acknowledges the entries once they are on disk.
 //
-// A *round* is the number of one of the leader's heartbeat broadcasts, which replies echo
-// (lease.hpp). A *witness* is a voter that stores no records. An idle group *quiesces*: its leader
-// stops sending heartbeats. A replica that has lost data does not count toward quorums until it has
-// caught up and the leader *admits* it (recovery_state.hpp). A *salvaged* vote comes from a log
-// that was set aside because it had *diverged*, that is, had committed entries that the leader
-// lacks.
+// A *salvaged* vote comes from a log that was set aside because it had *diverged*, that is, had
+// committed entries that the leader lacks.
 #include "actors/replication/leader_follower/follower.hpp"
 
 #include "actors/replication/leader_follower/election/election_timer.hpp"

@@ -9,8 +9,7 @@
 // 4. handle_append_reply() and on_leader_log_durable() advance the commit index, and the pipeline
 //    sends the reply.
 //
-// A *transfer* hands the leadership to a follower (leadership_transfer.hpp). An idle group
-// *quiesces*, that is, stops its heartbeats until there is work again (quiescence.hpp).
+// A *transfer* hands the leadership to a follower (leadership_transfer.hpp).
 #include "actors/replication/leader_follower/leader.hpp"
 
 #include "actors/replication/leader_follower/election/vote_messages.hpp"

@@ -13,8 +13,7 @@
 //
 // The *recovery state* is the file that stores the result (recovery_state.hpp). A replica that is
 // recovering or rolled back may lack entries that it has acknowledged. A log has diverged if the
-// leader lacks entries that this replica has committed. The *loss journal* records the writes that
-// were discarded from the log.
+// leader lacks entries that this replica has committed.
 #include "actors/replication/leader_follower/open_store.hpp"
 
 #include "actors/replication/leader_follower/recovery/truncation_journal.hpp"

@@ -1,6 +1,3 @@
-// What all Raft roles have in common, in this order: the shared handlers, the end of a role,
-// election timing, upkeep of the store, and the reports for the status and the simulator.
-//
 // A role ends in two steps. transition_to() marks it as *ending*, after which it handles no more
 // messages. finish_when_idle() hands the store to the supervisor once all disk writes have
 // completed:
@@ -12,10 +9,6 @@
 // | ended | true | empty | is dropped |
 //
 // Terms:
-// - The *assignment* is the cluster view's list of the group's replicas. A *move* changes that
-//   list: one replica *joins*, or *retires*, or both.
-// - The *configuration* is the list of members in the group's own log, which follows the
-//   assignment.
 // - A replica that has lost data does not *count* toward quorums until the leader admits it again
 //   (recovery_state.hpp).
 #include "actors/replication/leader_follower/role_actor.hpp"

@@ -2,9 +2,7 @@
 // commit_up_to() (in the header) advances the commit index, and apply() writes its changes to the
 // records and the client sessions.
 //
-// The *feed* passes committed changes to their observers, and to exports such as a backup. The
-// *loss journal* records the writes that this replica has discarded from its log, until their fate
-// is known.
+// The *feed* passes committed changes to their observers, and to exports such as a backup.
 #include "actors/replication/leader_follower/store.hpp"
 
 #include "actors/replication/leader_follower/recovery/truncation_journal.hpp"

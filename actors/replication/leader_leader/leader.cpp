@@ -8,9 +8,6 @@
 //
 // The core calls advance() after each heartbeat, sync and message from a peer. That function
 // decides whether the leader serves, and continues the batches that wait in steps 2 and 5.
-//
-// A *move* changes which nodes have a replica of the partition. During a move, a node that gains
-// its replica is *joining*, and a node that loses it is *retiring*.
 #include "actors/replication/leader_leader/leader.hpp"
 
 #include "actors/replication/leader_leader/session_barrier.hpp"

@@ -3,10 +3,6 @@
 // 1. Run the coordinator's commands. Batches and periodic tasks share one queue.
 // 2. Report its progress to the coordinator, which counts the quorums (advance(), publish()).
 // 3. Decide when it may serve (update_phase()).
-//
-// A directory is *initialized* if it carries a durable mark which says that the replica has all
-// writes that it ever acknowledged. A new directory lacks the mark, and a copied or rolled-back one
-// loses it.
 #include "actors/replication/leaderless/replica.hpp"
 
 #include "actors/replication/multi_writer/replica_core.hpp"

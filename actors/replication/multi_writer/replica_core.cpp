@@ -8,12 +8,9 @@
 // 6. Status and shutdown.
 //
 // Terms:
-// - A directory is *initialized* once it carries a durable mark which says that the replica has
-//   caught up and may serve. To *bootstrap* is to give a new directory that mark.
+// - To *bootstrap* is to mark a new directory as initialized.
 // - A replica is *merging* while it combines a peer's snapshot with its own records.
 // - A replica is *switching in* while a move turns it from a joining node into a full replica.
-// - A partition is *quiescent* while it is idle and in sync. Its heartbeats are then less frequent.
-// - A *vector* is a version vector: for each writer, the number of its last entry in some set.
 #include "actors/replication/multi_writer/replica_core.hpp"
 
 #include "actors/heartbeat/speed_rules.hpp"

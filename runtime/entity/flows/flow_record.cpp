@@ -1,6 +1,5 @@
-// A *flow* is a saga: an entity runs its steps in order, and after a failure runs their undos in
-// reverse. The stored flow outlives the version of the program that has started it, so a later
-// version may lack one of its steps. The functions here detect that.
+// The stored flow outlives the version of the program that has started it, so a later version may
+// lack one of its steps. The functions here detect that.
 //
 // - A function of the program is *due* if the flow has chosen it to run next. That is a step, an
 //   undo, or finished(), the entity's callback for the end of the flow.

@@ -1,12 +1,6 @@
-// This file has three parts: applying a write to the cells of a record, encoding cells and writes,
-// and naming the parts of a record that a write has changed (effects_of()).
-//
 // An example of a counter: node a adds 2 and then 3, so its contribution has the total 5. Node b
 // has seen only the 2, and resets the counter. Its write carries the observed total 2, which
 // becomes the reset total of the contribution. The counter then reads 5 - 2 = 3 on every replica.
-//
-// A *dot* identifies a log entry by its origin and number. A *tag* is a dot packed into 64 bits,
-// and `dot_of` unpacks it.
 #include "runtime/service/crdt/cells.hpp"
 
 #include "runtime/service/crdt/varint.hpp"

@@ -9,10 +9,6 @@
 // Chunks arrive one by one, so for a while some slots are newer than others, and the store is not
 // *consistent*. Each slot then remembers which entries its chunks have covered (slot_covers()), so
 // that such an entry is not applied to the slot a second time.
-//
-// A *dot* identifies an entry, and a *tag* is a dot packed into 64 bits (sibling_store.hpp). The
-// *context* of an entry covers the entries that its writer had seen. The *base* of a change is the
-// version that its handler read.
 #include "runtime/service/crdt/records.hpp"
 
 #include "runtime/core/ensure.hpp"

@@ -7,9 +7,6 @@
 // - siblings: concurrent versions. The newest wins, unless the service has a merge function.
 // - cells: parts that merge independently. They are either the record's fields (crdt_codec.hpp), or
 //   one value with its increments and renewals (single_value_record.hpp).
-//
-// The *base* of a write is the version that its handler read. It later shows which writes were
-// lost.
 #include "runtime/service/crdt/request_view.hpp"
 
 #include <understudy/service.hpp>

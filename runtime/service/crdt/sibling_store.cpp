@@ -1,5 +1,3 @@
-// The file has three parts: the table of writers with its garbage collection, reading the three
-// layouts of a record, and writing them. Each write chooses the smallest layout that fits.
 #include "runtime/service/crdt/sibling_store.hpp"
 
 #include "runtime/core/ensure.hpp"

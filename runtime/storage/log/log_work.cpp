@@ -6,8 +6,6 @@
 // - check_work verifies that a segment has not been deleted, cut or overwritten.
 // - preallocate_work and remove_work create and delete segments.
 // - read_work reads entries that are no longer in the cache.
-//
-// The *watermark* is a small file that records how far the log is synced (watermark.hpp).
 #include "runtime/storage/log/log_work.hpp"
 
 #include "runtime/core/ensure.hpp"

@@ -1,6 +1,3 @@
-// The file has four parts: the encoding of keys and errors, the flush_listener, which RocksDB calls
-// on its background threads, opening and closing the database, and the cursors.
-//
 // Corruption is confirmed in two steps. The first error is appended to the file `suspected`. If the
 // same error recurs after the database was reopened, it goes to the file `damaged`, and open()
 // fails from then on.

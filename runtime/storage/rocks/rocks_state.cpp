@@ -1,5 +1,3 @@
-// The file has three parts: applying entries, scanning, and flushing.
-//
 // RocksDB's own write-ahead log is off, so an applied entry is only in the *memtable*, in memory,
 // until a *flush* writes it to a file:
 //

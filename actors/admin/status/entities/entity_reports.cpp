@@ -3,9 +3,8 @@
 // - write_entity_report() shows one entity: its state, tables and flow from its *home* partition,
 //   which stores it, and its pending work from any partition.
 //
-// *Work* is a stored message, timer or effect that has yet to run. A *flow* is an entity that runs
-// a sequence of steps, and undoes them after a failure. A *note* records a request whose answer the
-// entity awaits. A *rule* is an operator's order to park work, so that it does not run.
+// *Work* is a stored message, timer or effect that has yet to run. A *rule* is an operator's order
+// to park work, so that it does not run.
 
 #include "actors/admin/status/entities/entity_reports.hpp"
 

@@ -1,7 +1,3 @@
-// The file begins with the functions that keep the counts up to date. Then come the three measures
-// by which a node is judged: violations_of(), may_add() and compare_load(). The searches follow,
-// each of which returns at most one change, and applies none.
-//
 // - The *load* of a node is its number of replicas in proportion to its weight.
 // - The *rank* of a replica is its position in the partition's list. The *leader* is the first
 //   replica among those with the highest priority.

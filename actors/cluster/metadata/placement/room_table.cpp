@@ -1,5 +1,4 @@
-// The *room* of a node is the memory and the disk space that it can still give to replicas. The
-// constructor opens an *account* for each node from the node's report, and *books* the view's
+// The constructor opens an *account* for each node from the node's report, and *books* the view's
 // assignments on it. The planner then asks fits() before each move, and records the move with
 // book().
 

@@ -1,11 +1,6 @@
-// The file has three parts:
-// 1. find_shared_range(), which saves space for `async` requests. Such a request is logged with its
-//    body, so that it can be reported if it is lost. The body usually repeats the value that the
-//    request writes, and that range is stored only once.
-// 2. Encoding: encode_entry() estimates the size, and builds the message in one buffer.
-// 3. Decoding: the readers of single parts, and decode_entry(), which validates a peer's entry.
-//
-// A *word* is Cap'n Proto's unit of 8 bytes, and a *segment* is one contiguous buffer of a message.
+// An `async` request is logged with its body, so that it can be reported if it is lost. The body
+// usually repeats the value that the request writes, so that range is stored only once. A *word* is
+// Cap'n Proto's unit of 8 bytes, and a *segment* is one contiguous buffer of a message.
 #include "actors/replication/leader_follower/log/entry.hpp"
 
 #include <understudy/record.hpp>

@@ -1,15 +1,3 @@
-// The file has three parts:
-// 1. Sending. send_missing_entries() and broadcast_heartbeat() encode each request once, and share
-//    it among all followers at the same position. Entries that are no longer cached are first read
-//    from disk.
-// 2. Replies. handle_append_reply() records the follower's disk, its round and its position.
-// 3. Quorums. The commit index, the confirmed round and the lease are each the highest value that a
-//    majority has reached (quorum_value()).
-//
-// A *round* is the number of a heartbeat broadcast, which replies echo. A *witness* is a voter that
-// stores no records. A *move* adds or removes a replica, and copies the data within the node's
-// *budget* of bytes per second. A follower that has lost data is *recovering*, and does not count
-// toward quorums until the leader *admits* it again (recovery_state.hpp).
 #include "actors/replication/leader_follower/log/replicator.hpp"
 
 #include "actors/replication/leader_follower/log/commit_rules.hpp"

@@ -3,9 +3,6 @@
 // 2. After each reply, try_decide() asks bootstrap_poll what the replies allow.
 // 3. finish_bootstrap() stores the result, as a full member or as a recovering replica, and starts
 //    the follower role.
-//
-// The *assignment* is the cluster view's list of the group's replicas, and a *move* changes that
-// list.
 #include "actors/replication/leader_follower/membership/bootstrap.hpp"
 
 #include "actors/replication/leader_follower/election/vote_messages.hpp"

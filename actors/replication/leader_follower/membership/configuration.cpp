@@ -1,11 +1,3 @@
-// The file has three parts:
-// 1. group_configuration, one list of members, with its encoding for snapshots.
-// 2. configuration_history, the configurations that a truncation of the log could restore.
-// 3. The rules for a change. check_add(), check_promote() and check_remove() check the change
-//    itself, and check_conf_change() adds Raft's conditions on when a change may begin.
-//
-// A *learner* receives the log, but does not vote. A *witness* votes, but stores no records. The
-// *verdict* on a change is to propose it, to reject it, or to try again later.
 #include "actors/replication/leader_follower/membership/configuration.hpp"
 
 #include <understudy/error.hpp>

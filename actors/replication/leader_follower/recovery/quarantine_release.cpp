@@ -1,4 +1,4 @@
-// A *quarantine* is a set of damaged files that the replica has set aside. The work has two steps:
+// A quarantine is released in two stages:
 // 1. At the start, load_quarantines() finds the last entry that each quarantine still holds.
 // 2. While the replica runs, release_quarantines() waits until the group's log has reached that
 //    entry's index. If the group has the same entry there, the files are `replaced` and no longer

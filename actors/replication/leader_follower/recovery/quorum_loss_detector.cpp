@@ -5,9 +5,6 @@
 // | QUORUM_LOST | too many voters have lost data | evaluate() | `reason_` |
 // | CANNOT_COMMIT | a leader exists, but commits nothing | check_followers() | `commit_obstacle_` |
 // | NO_QUORUM | too few voters answer a candidate | poll_voters() | `unreachable_` |
-//
-// A voter is *recovering* if it has lost data. It does not count toward quorums until a leader
-// admits it again (recovery_state.hpp).
 #include "actors/replication/leader_follower/recovery/quorum_loss_detector.hpp"
 
 #include "actors/replication/leader_follower/election/vote_messages.hpp"

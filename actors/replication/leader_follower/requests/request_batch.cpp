@@ -12,10 +12,6 @@
 //   little into a *reserve* (user_reserve.hpp).
 // - A retry is *pinned* if it is addressed to the leader of one epoch. Its rejection tells the
 //   client that no attempt has run (attempt_history.hpp).
-// - An *idempotency key* is the client's own name for a request, by which a retry from another
-//   session is recognized (client_sessions.hpp).
-// - A request stays *open* if its handler replies later. That *late reply* is stored as a record.
-// - A request is *parked* if it is refused because it has crashed a node.
 #include "actors/replication/leader_follower/requests/request_batch.hpp"
 
 #include "actors/replication/replica/requests/client_messages.hpp"

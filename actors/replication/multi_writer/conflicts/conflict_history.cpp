@@ -2,10 +2,7 @@
 // the oldest of them. The end of the file encodes the history for the tracker's checkpoint.
 //
 // Terms:
-// - A *dot* identifies a write. The *context* of a write covers the writes that it had seen.
-// - The *base* of a write is the version that its handler read.
 // - The *lineage* is the winner, its base, the base of that base, and so on.
-// - *Siblings* are concurrent versions that a record holds side by side.
 // - A *path* names one field of a record. The empty path stands for the whole record.
 #include "actors/replication/multi_writer/conflicts/conflict_history.hpp"
 

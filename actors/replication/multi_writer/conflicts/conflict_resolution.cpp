@@ -4,8 +4,7 @@
 // 2. find_lost_writes() splits that prefix by field.
 // 3. resolve_conflict() picks the winner of one field, marks its lineage, and reports the rest.
 //
-// The functions refer to writes by their indexes in the sorted list. An *origin* is one writer,
-// which numbers its entries consecutively. *Siblings* are writes of which none has seen another.
+// The functions refer to writes by their indexes in the sorted list.
 #include "actors/replication/multi_writer/conflicts/conflict_resolution.hpp"
 
 #include "runtime/core/ensure.hpp"

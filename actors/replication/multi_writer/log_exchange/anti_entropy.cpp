@@ -1,20 +1,7 @@
-// The sections of this file are:
-//
-// 1. Heartbeats. tick() records the local state, send_status() tells it to a peer, and
-//    handle_status() reacts to the status of a peer.
-// 2. Rounds, which ask all peers for a status at once.
-// 3. Missing entries, which this replica requests from a peer that has them.
-// 4. Receiving entries, and acknowledging them once they are durable.
-// 5. Sending local entries.
-//
 // One message, SyncStatus, serves as heartbeat, query, answer and acknowledgement. It may be lost,
 // so a replica repeats its status until the peer has acknowledged a heartbeat that carries it.
 //
 // Terms:
-// - An *origin* is one writer, which numbers its entries consecutively. A *vector* holds the last
-//   entry number of each origin.
-// - An *incarnation* is one run of a replica, from its start to its stop or crash.
-// - To *relay* is to send the entries of another origin.
 // - To *linger* is to hold small batches back for a moment, so that they share a frame.
 #include "actors/replication/multi_writer/log_exchange/anti_entropy.hpp"
 

@@ -5,8 +5,7 @@
 // 2. on_status() takes the batches out of the window that the peer has stored.
 // 3. retransmit_if_due() moves the cursor back if the oldest batch stays unacknowledged.
 //
-// An *origin* is the writer of an entry. To *relay* is to send the entries of another origin. The
-// *backlog* of a joining peer is the part of the log that existed when it began to join.
+// The *backlog* of a joining peer is the part of the log that existed when it began to join.
 #include "actors/replication/multi_writer/log_exchange/entry_sender.hpp"
 
 #include "messages/text.hpp"

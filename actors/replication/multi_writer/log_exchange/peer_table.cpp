@@ -1,16 +1,6 @@
-// The sections of this file are:
-//
-// 1. Updates. update() merges one status into the state of its sender.
-// 2. Reachability, which comes in several strengths (see below).
-// 3. Progress: what follows from the vectors of all peers, such as the entries on a majority.
-// 4. Snapshot offers.
-//
 // A peer is *reachable* if it was heard recently, and *in touch* if it also acknowledges this
 // replica's heartbeats. It is *current* if it follows the same assignment, and *trusted* if it is
 // reachable, current and initialized.
-//
-// An *incarnation* is one run of a replica. A replica is *initialized* once it has caught up after
-// getting a new directory. It is *quiescent* while it is idle and sends fewer heartbeats.
 #include "actors/replication/multi_writer/log_exchange/peer_table.hpp"
 
 #include "messages/text.hpp"

@@ -1,11 +1,4 @@
-// The sections of this file are:
-//
-// 1. Selection: which replica executes this node's requests, given what is known.
-// 2. Updates of that knowledge, from the heartbeat monitor and from the replicas' reports.
-// 3. Subscriptions: a *watch* asks a replica for its state now, and for every later change.
-//
-// *Liveness* is the monitor's opinion of a node. *Readiness* is a replica's report about itself. An
-// *incarnation* is the random id of one run of a replica, and 0 means that none is running.
+// *Liveness* is the monitor's opinion of a node. *Readiness* is a replica's report about itself.
 #include "actors/replication/multi_writer/routing/replica_tracker.hpp"
 
 #include "runtime/node/cluster/link_table.hpp"

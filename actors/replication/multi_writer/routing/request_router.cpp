@@ -4,7 +4,7 @@
 //    requests. Every event ends in update(), which sends a *notice* if that answer has changed.
 // 2. It routes the frames that arrive: to the local replica, or once to another node.
 //
-// An *incarnation* is the random id of one run of a replica. A client names it in each write.
+// A client names the incarnation of the executor in each write.
 #include "actors/replication/multi_writer/routing/request_router.hpp"
 
 #include "actors/replication/replica/requests/replies.hpp"

@@ -7,9 +7,6 @@
 //
 // Each change also updates two things. The *change feed* tells watchers and exports about it. The
 // table `changed_at_` tells a reader how much of the log must be durable before it may reply.
-//
-// An *origin* is the random id under which one run of a replica writes. A *dot* is an origin and an
-// entry number. The *context* of an entry covers the entries that its writer had applied.
 #include "actors/replication/multi_writer/storage/store.hpp"
 
 #include "actors/replication/multi_writer/storage/log_replayer.hpp"

@@ -3,8 +3,7 @@
 // - The transport's thread runs send_heartbeats() on a timer, and receive() for each datagram.
 //
 // A node is *busy* while its event loop is held up, and its peers then keep it as alive. It is
-// *stalled* once that has lasted too long or is caused by the disk, and then it stops sending. An
-// *incarnation* identifies one run of a node's process.
+// *stalled* once that has lasted too long or is caused by the disk, and then it stops sending.
 
 #include "runtime/live/net/datagrams/live_busy_heartbeat.hpp"
 

@@ -6,9 +6,6 @@
 // `finished` or `aborted`. The driver finally makes it `closed`, after which the handler's calls do
 // nothing. The *fallback* is the response that the driver sends if the handler does not respond in
 // time. An exchange is *abandoned* once its client has gone.
-//
-// The file has the http_mailbox, which carries work between the threads, then the handler's side,
-// the buffer_account, and the driver.
 
 #include "runtime/live/net/http/http_exchange.hpp"
 

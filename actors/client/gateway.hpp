@@ -35,7 +35,7 @@ struct execute_request {
   /// The type under which the metrics count a client's request: `type` itself, or
   /// entity_call_type(). nullopt for an internal request, which is not counted.
   std::optional<std::uint64_t> counted_as = {};
-  request_flow flow = {};
+  request_source flow = {};
   bool has_late_reply = false;  ///< True if the reply is a message::LateReply.
   /// For a plain actor on each node: the node whose actor is called. Empty for this node, and
   /// detail::any_node for any instance.
@@ -63,7 +63,7 @@ inline bool may_share_batch(submit_options a, const submit_options& b) {
   return a == b && a.if_match == 0;
 }
 
-/// Tells a gateway that the client with this request_flow::caller has disconnected.
+/// Tells a gateway that the client with this request_source::caller has disconnected.
 struct cancel_call {
   std::uint64_t caller = 0;
 };

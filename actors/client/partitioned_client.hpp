@@ -40,7 +40,7 @@ log_index index_of_token(log_index tagged);
 
 /// Tells a busy node whose request this is, so that the node can let its clients take turns. The
 /// members set the fields of the same names in message::Request.
-struct request_flow {
+struct request_source {
   std::uint32_t user = 0;     ///< The result of user_of(), or 0 for an actor.
   std::uint32_t flow = 0;     ///< Usually a hash of the request type.
   std::uint16_t subflow = 0;  ///< The connection or the key. Only a subflow keeps its order.

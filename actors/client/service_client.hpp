@@ -7,7 +7,7 @@
 /// request times out (Raft thesis, 6.3). A failover of a leader only delays a request. Each request
 /// gets exactly one outcome; see outcome_kind.
 ///
-/// - Order: the requests of one batch execute in order, unless their request_flow differs.
+/// - Order: the requests of one batch execute in order, unless their request_source differs.
 ///   Concurrent batches execute in any order.
 /// - Time: a periodic tick drives retries and timeouts, and stops while the client is idle. A batch
 ///   gets half a second more per megabyte, both between retries and until its timeout.

@@ -3,7 +3,7 @@
 // 1. watch_start() asks the admin actor for snapshots until the start has succeeded and a leader is
 //    known, and keeps the record of the start up to date.
 // 2. check() runs after each new view and once per second, and takes the step that
-//    next_file_step() returns. It keeps no plan.
+//    next_file_action() returns. It keeps no plan.
 //
 // A change of the settings is written to the audit log. An `action` is the text of such a line.
 
@@ -102,7 +102,7 @@ class settings_agent final : public node_actor {
   /// Takes snapshots until the start has succeeded, the node has seen a leader, and its file is
   /// committed. An actor may begin to fail while the commit waits for a majority.
   void watch_start() {
-    if (has_started() && has_seen_leader_ && settings().step != file_step::commit) return;
+    if (has_started() && has_seen_leader_ && settings().step != file_action::commit) return;
     // A start that takes long is no longer urgent, and a snapshot asks each replica.
     const bool is_urgent = now() - started_at_ < usual_start_time;
     after(is_urgent ? start_poll_interval : file_check_interval, [this] { watch_start(); });
@@ -225,9 +225,9 @@ class settings_agent final : public node_actor {
     // is not on the disk yet, or while a repair overrides the view's settings.
     const auto current = settings().current();
     const bool is_view_current = current->settings.text == view->settings.text;
-    const auto step = next_file_step(
+    const auto step = next_file_action(
         facts_, {plan().source, is_view_current && !current->restart_keys.empty(), has_started()});
-    if (step == file_step::restart && !is_view_current) return;
+    if (step == file_action::restart && !is_view_current) return;
     take_step(step, *view);
   }
 
@@ -242,23 +242,23 @@ class settings_agent final : public node_actor {
     rejection_.clear();
   }
 
-  void take_step(file_step step, const cluster_view& view) {
+  void take_step(file_action step, const cluster_view& view) {
     // The cluster counts on a node that has settled, so it waits for its turn to restart.
-    if (step != file_step::restart) restart_wanted_since_.reset();
-    if (step == file_step::restart && has_settled_ && !has_turn_to_restart(view))
-      step = file_step::none;
+    if (step != file_action::restart) restart_wanted_since_.reset();
+    if (step == file_action::restart && has_settled_ && !has_turn_to_restart(view))
+      step = file_action::none;
     settings().step = step;
     has_problem_ = false;
 
     switch (step) {
-      case file_step::await_start: return await_start(view);
-      case file_step::commit:
-      case file_step::record: return submit_file(view, step);
-      case file_step::restart: return start_again();
-      case file_step::report_refusal: return refuse_file(view, describe_refusal());
-      case file_step::report_fallback:
+      case file_action::await_start: return await_start(view);
+      case file_action::commit:
+      case file_action::record: return submit_file(view, step);
+      case file_action::restart: return start_again();
+      case file_action::report_refusal: return refuse_file(view, describe_refusal());
+      case file_action::report_fallback:
         return report_problem(view, findings::start_failed({node().name}, describe_failure()));
-      case file_step::none: return come_to_rest();
+      case file_action::none: return come_to_rest();
     }
   }
 
@@ -286,7 +286,7 @@ class settings_agent final : public node_actor {
 
   /// Sends the file to the controller. The step `commit` makes the file the cluster's settings, and
   /// the step `record` only stores its hash.
-  void submit_file(const cluster_view& view, file_step step) {
+  void submit_file(const cluster_view& view, file_action step) {
     // The next view may remove the cause of a rejection, so the file is sent once for each view.
     if (!rejection_.empty()) return refuse_file(view, rejection_);
     stay_unready(not_added("the metadata group has not confirmed them yet",
@@ -295,7 +295,7 @@ class settings_agent final : public node_actor {
 
     auto change = metadata::change_by_file(plan().file, view);
     action_.clear();
-    if (step == file_step::record) {
+    if (step == file_action::record) {
       change.settings.text.clear();
       change.users.text.clear();
     } else {

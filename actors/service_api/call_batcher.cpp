@@ -180,8 +180,8 @@ std::optional<http_response> authorize_keys(const call_target& target, capnp::Me
 
 /// Returns the call's place in the gateway's fair queuing. Each request type is a *flow*, and each
 /// key a *subflow*, so that a flood of one type or for one key does not starve the others.
-request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
-                     const http_access& access, std::uint64_t caller) {
+request_source source_of(const call_target& target, capnp::MessageBuilder& body,
+                       const http_access& access, std::uint64_t caller) {
   std::uint64_t subflow = 0;
   if (const auto* entity = std::get_if<entity_target>(&target)) {
     subflow = actor_key_of(entity->key).value;
@@ -192,7 +192,7 @@ request_flow flow_of(const call_target& target, capnp::MessageBuilder& body,
     } catch (...) {  // The handler reports the invalid request.
     }
   }
-  return {.user = request_flow::user_of(access.share_name()),
+  return {.user = request_source::user_of(access.share_name()),
           .flow = static_cast<std::uint32_t>(counted_type_of(target)),
           .subflow = static_cast<std::uint16_t>(subflow),
           .caller = caller,
@@ -222,7 +222,7 @@ std::string audited_action_of(const call_target& target, capnp::MessageBuilder& 
 /// The length at which the audit log cuts an action, which may contain a client's data.
 constexpr std::size_t audited_action_bytes_max = 256;
 
-/// Returns the number by which a disconnect cancels a call at the gateway (request_flow::caller).
+/// Returns the number by which a disconnect cancels a call at the gateway (request_source::caller).
 /// The top bit separates the calls of all batchers from those of other frontends.
 std::uint64_t next_http_caller() {
   static std::atomic<std::uint64_t> last{std::uint64_t{1} << 63};
@@ -274,7 +274,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     reply.set_fallback(timeout + event_loop_grace, fallback_response(options));
 
     // Queue the request for the gateway, and keep what is needed to respond to it.
-    const auto flow = flow_of(target, *parsed->body, access, caller);
+    const auto flow = source_of(target, *parsed->body, access, caller);
     requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options, counted_as, flow,
                          false, actor_node});
     calls_.push_back({reply, parsed->reply, options.read_only, body.accepts_capnp});

@@ -1,5 +1,6 @@
 // The file has three parts:
-// 1. The class outbox_step executes an OutboxRequest in a partition. These requests come from the
+// 1. The class outbox_operation executes an OutboxRequest in a partition. These requests come from
+// the
 //    *relay*, the actor that drives a service's background work, and that changes no record itself.
 // 2. Free functions execute and classify the built-in requests, among them Invoke.
 // 3. bind_service() adds these requests to a service.
@@ -59,10 +60,10 @@ bool is_per_message(OutboxRequest::Reader request) {
 }
 
 /// Executes one OutboxRequest.
-class outbox_step {
+class outbox_operation {
  public:
-  outbox_step(const entity_host& host, const hosted_service& owner, record_view& view,
-              OutboxReply::Builder reply)
+  outbox_operation(const entity_host& host, const hosted_service& owner, record_view& view,
+                   OutboxReply::Builder reply)
       : host_(host),
         owner_(owner),
         view_(view),
@@ -462,14 +463,14 @@ class outbox_step {
 void execute_outbox_request(const entity_host& host, const hosted_service& owner, record_view& view,
                             OutboxRequest::Reader request, capnp::MessageBuilder& reply) {
   if (!is_per_message(request)) {
-    outbox_step{host, owner, view, reply.initRoot<OutboxReply>()}.execute(request);
+    outbox_operation{host, owner, view, reply.initRoot<OutboxReply>()}.execute(request);
     return;
   }
 
   // The log carries each reply to all replicas, so its unset fields are trimmed.
   small_message_builder untrimmed;
   const auto result = untrimmed.initRoot<OutboxReply>();
-  outbox_step{host, owner, view, result}.execute(request);
+  outbox_operation{host, owner, view, result}.execute(request);
   reply.getRoot<capnp::AnyPointer>().setCanonicalAs<OutboxReply>(result.asReader());
 }
 

@@ -52,7 +52,7 @@ class entity_host;
 std::shared_ptr<entities::entity_host> make_empty_entity_host();
 
 /// Holds a node's request_scheduler, which the first request_queue creates.
-using scheduler_slot = std::shared_ptr<request_scheduler>;
+using scheduler_holder = std::shared_ptr<request_scheduler>;
 
 /// The tables in which a node's actors record what they learn about the cluster.
 struct node_observations {
@@ -129,7 +129,7 @@ struct node_context final : node_info {
   /// The program's entities, effects, plain actors and tracer on this node.
   std::shared_ptr<entities::entity_host> entity_host = make_empty_entity_host();
   /// Shares the event loop among the client requests of all replicas. Only for the event loop.
-  std::shared_ptr<scheduler_slot> scheduler = std::make_shared<scheduler_slot>();
+  std::shared_ptr<scheduler_holder> scheduler = std::make_shared<scheduler_holder>();
 
   std::string name_of(node_id node) const override;
   std::vector<std::string> node_names() const override;

@@ -34,8 +34,8 @@ void fuzz_channel(std::string_view input, bool as_server) {
 void fuzz_datagram(std::string_view input) {
   datagram_keyring keyring{node_id{1}};
   keyring.add_session(node_id{2}, {{1}, {2}});
-  if (keyring.verify(std::as_bytes(std::span{input})).verdict !=
-      datagram_keyring::verdict::unauthenticated)
+  if (keyring.verify(std::as_bytes(std::span{input})).authenticity !=
+      datagram_keyring::authenticity::unauthenticated)
     std::abort();
 }
 

@@ -27,7 +27,7 @@ struct outside_call {
                             .body = std::make_shared<capnp::MallocMessageBuilder>(16),
                             .callback = [open](call_outcome ended) { open->complete(ended); },
                             .options = options,
-                            .flow = {.user = request_flow::user_of(user),
+                            .flow = {.user = request_source::user_of(user),
                                      .caller = id,
                                      .sender = sender_id_of(user, {})},
                             .node = host};

@@ -74,7 +74,7 @@ bool has_refused_file(deployment& cluster, const std::string& name) {
 /// Returns true if the node `name` asks for a restart, because the cluster now accepts its file.
 bool has_accepted_file(deployment& cluster, const std::string& name) {
   const auto node = cluster.world().node(name).context();
-  return node && node->access.settings->step == file_step::report_refusal &&
+  return node && node->access.settings->step == file_action::report_refusal &&
          !node->access.settings->plan().failed_start && !has_refused_file(cluster, name);
 }
 

@@ -266,7 +266,7 @@ bool is_rightly_unready(deployment& cluster, const std::string& name, const unre
   // fallen back to other settings stops the rollout.
   if (const auto context = node.context()) {
     const auto& settings = *context->access.settings;
-    if (settings.step != file_step::none || settings.is_recording_start)
+    if (settings.step != file_action::none || settings.is_recording_start)
       return found.rule == readiness_rule::node_works;
   }
   // Such a node could not replace another voter, and cannot store the end of a move either.

@@ -168,12 +168,12 @@ class rollback_drill {
       const auto& settings = *node.context()->access.settings;
       // A node cannot tell a `kill` during its first start with the good file from a crash. Its
       // finding asks for a restart.
-      if (settings.step == file_step::report_refusal && settings.plan().failed_start &&
+      if (settings.step == file_action::report_refusal && settings.plan().failed_start &&
           settings.plan().failed_start->error.empty()) {
         node.restart();
         return name + " has been restarted";
       }
-      if (settings.step != file_step::none) return name + " has not applied the good file";
+      if (settings.step != file_action::none) return name + " has not applied the good file";
       if (settings.current()->settings != stored || !settings.current()->restart_keys.empty())
         return name + " runs with other settings than the good file";
     }

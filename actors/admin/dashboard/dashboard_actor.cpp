@@ -56,9 +56,9 @@ class report_provider {
   /// Schedules a round, unless one is running or no request waits.
   void start_round();
   /// Asks the admin actor for the node_snapshot, the status of the local replicas.
-  void query_view();
+  void query_snapshot();
   /// Writes the reports outside the event loop, because the node's status queries the file system.
-  void write_reports(const std::shared_ptr<const node_snapshot>& view);
+  void write_reports(const std::shared_ptr<const node_snapshot>& snapshot);
   void finish_round(const std::map<node_id, frame>& reports);
   /// Sends `report`, or only the status if the report is too large for the network.
   void send(node_id to, const frame& report);
@@ -67,9 +67,10 @@ class report_provider {
   std::shared_ptr<const dashboard_settings> settings_;
   const outage_log& log_;
   std::map<node_id, pending_request> requests_;  ///< The newest request of each node.
-  time_point last_view_at_{};        ///< When the admin actor last delivered a node_snapshot.
-  time_point view_awaited_until_{};  ///< In the future while the admin actor collects the status.
-  bool is_writing_ = false;          ///< True while the reports are being written.
+  time_point last_snapshot_at_{};  ///< When the admin actor last delivered a node_snapshot.
+  time_point
+      snapshot_awaited_until_{};  ///< In the future while the admin actor collects the status.
+  bool is_writing_ = false;       ///< True while the reports are being written.
 };
 
 /// Collects the reports of all nodes, and answers each cluster_query with a snapshot of them.
@@ -264,30 +265,30 @@ void report_provider::handle_request(message::ReportRequest::Reader request, con
 }
 
 void report_provider::start_round() {
-  const bool is_round_running = is_writing_ || self_.now() < view_awaited_until_;
+  const bool is_round_running = is_writing_ || self_.now() < snapshot_awaited_until_;
   if (requests_.empty() || is_round_running) return;
 
   // Asking all replicas is expensive, so keep `report_interval_min` between two rounds. The admin
   // actor never answers if it exits, so a new round may start after `report_lifetime` in any case.
-  const auto delay = std::max(duration{0}, last_view_at_ + report_interval_min - self_.now());
-  view_awaited_until_ = self_.now() + delay + report_lifetime;
-  self_.after(delay, [this] { query_view(); });
+  const auto delay = std::max(duration{0}, last_snapshot_at_ + report_interval_min - self_.now());
+  snapshot_awaited_until_ = self_.now() + delay + report_lifetime;
+  self_.after(delay, [this] { query_snapshot(); });
 }
 
-void report_provider::query_view() {
+void report_provider::query_snapshot() {
   const auto admin = self_.node().registry->find(admin_key());
-  if (!admin) view_awaited_until_ = {};  // The node is starting or stopping.
+  if (!admin) snapshot_awaited_until_ = {};  // The node is starting or stopping.
 
   // The callback runs in the admin actor, so it passes the result back to this one.
-  const auto on_view = [this, actor = self_.handle()](const auto& view) {
-    post(actor, task{[this, view] { write_reports(view); }});
+  const auto on_snapshot = [this, actor = self_.handle()](const auto& snapshot) {
+    post(actor, task{[this, snapshot] { write_reports(snapshot); }});
   };
-  post(admin, node_snapshot_query{on_view});
+  post(admin, node_snapshot_query{on_snapshot});
 }
 
-void report_provider::write_reports(const std::shared_ptr<const node_snapshot>& view) {
-  view_awaited_until_ = {};
-  last_view_at_ = self_.now();
+void report_provider::write_reports(const std::shared_ptr<const node_snapshot>& snapshot) {
+  snapshot_awaited_until_ = {};
+  last_snapshot_at_ = self_.now();
 
   // The answer to a query that was given up may arrive during a later round.
   if (is_writing_) return;
@@ -295,12 +296,12 @@ void report_provider::write_reports(const std::shared_ptr<const node_snapshot>& 
 
   // Each requester gets a report of its own, because each has its own cursor.
   const auto reports = std::make_shared<std::map<node_id, frame>>();
-  const auto item = [reports, view, node = self_.shared_node(), settings = settings_,
+  const auto item = [reports, snapshot, node = self_.shared_node(), settings = settings_,
                      requests = std::exchange(requests_, {}),
                      outages = log_.outages(self_.node().ports.clock->wall_ms())] {
     for (const auto& each : requests) {
       const auto fill = [&](message::NodeReport::Builder report) {
-        write_report_status(report, *node, *view, settings->layout);
+        write_report_status(report, *node, *snapshot, settings->layout);
         // A bug in the program's hook must not end this thread, and with it every node.
         if (settings->add_status)
           (void)kj::runCatchingExceptions([&] { settings->add_status(*node, report.getStatus()); });

@@ -144,11 +144,11 @@ void write_actors(message::NodeReport::Builder out, const child_registry& root) 
 }  // namespace
 
 void write_report_status(message::NodeReport::Builder out, const node_context& node,
-                         const node_snapshot& view, const cluster_layout& layout) {
+                         const node_snapshot& snapshot, const cluster_layout& layout) {
   out.setWallMillis(node.ports.clock->wall_ms());
   std::vector<reported_service> services;
   for (const auto& each : layout.services) services.push_back({each.name, each.partitions});
-  fill_node_status(out.initStatus(), node, view, services, /*per_partition=*/true);
+  fill_node_status(out.initStatus(), node, snapshot, services, /*per_partition=*/true);
 }
 
 void write_report_details(message::NodeReport::Builder out, const node_context& node,

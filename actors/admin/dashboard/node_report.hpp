@@ -38,7 +38,7 @@ struct report_cursor {
 
 /// Writes the time and the status of the node. May block, like fill_node_status().
 void write_report_status(message::NodeReport::Builder out, const node_context& node,
-                         const node_snapshot& view, const cluster_layout& layout);
+                         const node_snapshot& snapshot, const cluster_layout& layout);
 
 /// Writes the requests and events from `cursor` on, the outages and the supervision tree.
 void write_report_details(message::NodeReport::Builder out, const node_context& node,

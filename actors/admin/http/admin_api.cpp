@@ -255,17 +255,17 @@ void admin_api::handle(http_request request, const http_reply& reply) const {
 void admin_api::send_status(const routed_request& call) const {
   with_node_snapshot(
       call.reply,
-      [this, call](const snapshot_ptr& view) {
-        call.reply.send({200, node_status_json(*node_, *view, reported_, call.is_true("partitions"),
-                                               extension_)});
+      [this, call](const snapshot_ptr& snapshot) {
+        call.reply.send({200, node_status_json(*node_, *snapshot, reported_,
+                                               call.is_true("partitions"), extension_)});
       },
       describe_silence(*node_));
 }
 
 void admin_api::send_readiness(const routed_request& call) const {
-  with_node_snapshot(call.reply, [this, call](const snapshot_ptr& view) {
+  with_node_snapshot(call.reply, [this, call](const snapshot_ptr& snapshot) {
     // Concurrent probes share a snapshot. Judging it for each would let them occupy the worker.
-    if (readiness_.of.lock() != view) readiness_ = {view, judge_readiness(*view)};
+    if (readiness_.of.lock() != snapshot) readiness_ = {snapshot, judge_readiness(*snapshot)};
 
     // A load balancer needs only the status code. The texts name nodes and their addresses.
     const auto& verdict = readiness_.response;
@@ -278,14 +278,14 @@ void admin_api::send_readiness(const routed_request& call) const {
   });
 }
 
-http_response admin_api::judge_readiness(const node_snapshot& view) const {
-  const auto reason = unready_reason(*node_, view, reported_);
+http_response admin_api::judge_readiness(const node_snapshot& snapshot) const {
+  const auto reason = unready_reason(*node_, snapshot, reported_);
   if (!reason.empty()) return http_error(503, reason + dial_errors_text(*node_));
 
   // A ready node may still have a problem that an operator should know of.
   return http_status(200, "ready",
-                     readiness_warning(*node_, services_with_full_disk(view),
-                                       metadata_problem(view), lease_warning(view)));
+                     readiness_warning(*node_, services_with_full_disk(snapshot),
+                                       metadata_problem(snapshot), lease_warning(snapshot)));
 }
 
 void admin_api::send_health(const routed_request& call) const {
@@ -314,10 +314,11 @@ void admin_api::with_node_snapshot(const http_reply& reply,
                      http_error(503, "the node does not respond" + cause_of_silence));
   // The callback renders JSON, which is too slow for the event loop.
   if (auto admin = node_->registry->find(admin_key()))
-    understudy::post(admin, node_snapshot_query{
-                                [reply, callback = std::move(callback)](const snapshot_ptr& view) {
-                                  reply.run_on_worker([view, callback] { callback(view); });
-                                }});
+    understudy::post(
+        admin,
+        node_snapshot_query{[reply, callback = std::move(callback)](const snapshot_ptr& snapshot) {
+          reply.run_on_worker([snapshot, callback] { callback(snapshot); });
+        }});
   else if (is_stopping(*node_))
     reply.send(http_error(503, "the node is stopping"));
 }

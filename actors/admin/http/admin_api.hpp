@@ -65,7 +65,7 @@ class admin_api {
 
   void send_health(const routed_request& call) const;
   void send_readiness(const routed_request& call) const;
-  http_response judge_readiness(const node_snapshot& view) const;
+  http_response judge_readiness(const node_snapshot& snapshot) const;
   void send_status(const routed_request& call) const;
   /// Transfers the leadership of the service's partitions that this node leads to another node.
   void transfer_leaders(const routed_request& call) const;

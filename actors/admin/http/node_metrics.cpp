@@ -113,8 +113,9 @@ void add_key_metrics(metrics& registry, const std::string& service_name,
 }
 
 /// Adds the metrics about the cluster view and the metadata group.
-void add_view_metrics(metrics& registry, const std::string& local_node, const node_snapshot& view) {
-  const auto& cluster = *view.cluster;
+void add_view_metrics(metrics& registry, const std::string& local_node,
+                      const node_snapshot& snapshot) {
+  const auto& cluster = *snapshot.cluster;
   if (!is_elastic(cluster)) return;
   const auto set = [&](const char* name, const char* help, std::uint64_t value,
                        const metrics::labels& labels = {}) {
@@ -128,7 +129,7 @@ void add_view_metrics(metrics& registry, const std::string& local_node, const no
     if (cluster.is_dropped(name)) continue;
     std::uint64_t stored = 0;
     for (const auto& row : group.partitions) {
-      if (row.involves(view.node)) ++stored;
+      if (row.involves(snapshot.node)) ++stored;
       if (row.is_moving() && (oldest_step == 0 || row.version < oldest_step))
         oldest_step = row.version;
     }
@@ -145,7 +146,7 @@ void add_view_metrics(metrics& registry, const std::string& local_node, const no
       "View version at which the oldest unfinished step of a move began, or 0",
       version_in_generation(oldest_step));
   set("understudy_metadata_leader", "1 while this node leads the metadata group, else 0",
-      controller_of(view) == local_node ? 1 : 0);
+      controller_of(snapshot) == local_node ? 1 : 0);
 }
 
 /// Returns true if `node` is among the first nodes of the view that it takes for running. Call on
@@ -180,21 +181,21 @@ void add_thread_metrics(metrics& registry, const thread_clocks& threads) {
         .add(std::chrono::duration<double>(time).count());
 }
 
-/// Returns the response with the metrics in `text`, followed by those that derive from `view`.
+/// Returns the response with the metrics in `text`, followed by those that derive from `snapshot`.
 http_response metrics_response(std::string text, const std::string& local_node,
                                const std::vector<reported_service>& services,
-                               const node_snapshot& view) {
+                               const node_snapshot& snapshot) {
   metrics registry;
   for (const auto& each : services)
     registry
         .make_gauge("understudy_service_ready", "1 while this node can serve the service",
                     {{"service", each.name}})
-        .set(find_unready_partition(view, {each}) ? 0 : 1);
-  for (const auto& [name, replicas] : view.services) {
+        .set(find_unready_partition(snapshot, {each}) ? 0 : 1);
+  for (const auto& [name, replicas] : snapshot.services) {
     add_replication_lag(registry, local_node, name, replicas);
     if (name != metadata_group_name) add_key_metrics(registry, name, replicas);
   }
-  add_view_metrics(registry, local_node, view);
+  add_view_metrics(registry, local_node, snapshot);
   return {200, std::move(text) + registry.text(), "text/plain; version=0.0.4; charset=utf-8"};
 }
 
@@ -222,8 +223,8 @@ void send_metrics(const node_context& node, const std::vector<reported_service>&
   add_process_metrics(process);
   add_thread_metrics(process, *node.ports.threads);
   const auto respond = [text = node.metrics->text() + process.text(), name = node.name,
-                        services](const node_snapshot& view) {
-    return metrics_response(text, name, services, view);
+                        services](const node_snapshot& snapshot) {
+    return metrics_response(text, name, services, snapshot);
   };
 
   // The admin actor adds the state of the replicas. The fallback uses an empty snapshot instead.
@@ -232,11 +233,12 @@ void send_metrics(const node_context& node, const std::vector<reported_service>&
   reply.set_fallback(scrape_view_timeout, respond({}));
 
   // Runs on the event loop, whose admin actor keeps `node` alive.
-  const auto on_view = [&node, reply, respond](const std::shared_ptr<const node_snapshot>& view) {
+  const auto on_view = [&node, reply,
+                        respond](const std::shared_ptr<const node_snapshot>& snapshot) {
     const auto finish = [reply, respond,
-                         view](const std::shared_ptr<const cluster_snapshot>& cluster) {
-      reply.run_on_worker([reply, respond, view, cluster] {
-        auto response = respond(*view);
+                         snapshot](const std::shared_ptr<const cluster_snapshot>& cluster) {
+      reply.run_on_worker([reply, respond, snapshot, cluster] {
+        auto response = respond(*snapshot);
         if (cluster) response.body += finding_metrics(*cluster);
         reply.send(std::move(response));
       });

@@ -37,8 +37,8 @@ const char* membership_text(const peer& node, const node_usage& usage) {
 }
 
 const char* move_step_text(const assignment& row) {
-  if (row.step == move_step::copying) return "copying";
-  if (row.step == move_step::frozen) return "recovering";
+  if (row.step == move_phase::copying) return "copying";
+  if (row.step == move_phase::frozen) return "recovering";
   return row.is_moving() ? "switching" : "handing over";
 }
 
@@ -207,7 +207,7 @@ class node_list_writer {
   /// Returns the nodes whose absence would stop the move of `row`.
   std::vector<node_id> required_nodes(const assignment& row) const {
     if (!row.is_moving()) return row.retiring;
-    if (row.step == move_step::frozen) return row.replicas;
+    if (row.step == move_phase::frozen) return row.replicas;
 
     // Without a majority of the previous replicas, the move waits for them. Otherwise, it can wait
     // only for the new ones.
@@ -250,7 +250,7 @@ class node_list_writer {
     const auto obstacle = move_obstacle(row);
     out.setWaitsFor(obstacle);
     const bool has_copied =
-        view_.placements.at(group).has_several_writers() && row.step != move_step::copying;
+        view_.placements.at(group).has_several_writers() && row.step != move_phase::copying;
     out.setPercent(has_copied ? 100 : 0);
 
     // The controller knows the progress. Its report counts only for this very step of the move.

@@ -1,7 +1,6 @@
 // fill_node_status() writes the document, and the functions before it each write one section. They
 // read two sources: the node_snapshot, which the admin actor has collected from the replicas, and
-// the node's context, which is read directly. The parameter `view` is that snapshot, and the
-// cluster view is `view.cluster`.
+// the node's context, which is read directly.
 
 #include "actors/admin/status/node_status.hpp"
 
@@ -38,7 +37,7 @@ std::string dial_error_of(const node_context& node, node_id other) {
 }
 
 /// Writes what this node knows about the node `subject`, which may be this node itself.
-void fill_peer(message::NodeStatus::Peer::Builder out, const node_snapshot& view,
+void fill_peer(message::NodeStatus::Peer::Builder out, const node_snapshot& snapshot,
                const peer& subject, const node_context& context) {
   // These values stay unless the heartbeat monitor knows better. -1 means no contact so far.
   const bool is_self = subject.id == context.id;
@@ -47,16 +46,17 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_snapshot& view
   out.setLastContactMillis(is_self ? 0 : -1);
 
   // Explain why there may be no link.
-  if (const auto reason = context.identity->foreign_reason(subject.id, view.now); !reason.empty())
+  if (const auto reason = context.identity->foreign_reason(subject.id, snapshot.now);
+      !reason.empty())
     out.setForeign(reason);
   if (const auto error = dial_error_of(context, subject.id); !error.empty())
     out.setDialError(error);
 
-  for (const auto& peer_status : view.peers) {
+  for (const auto& peer_status : snapshot.peers) {
     if (peer_status.node != subject.id) continue;
     out.setState(to_string(peer_status.state));
     if (!peer_status.last_contact) continue;
-    auto age = std::chrono::duration_cast<milliseconds>(view.now - *peer_status.last_contact);
+    auto age = std::chrono::duration_cast<milliseconds>(snapshot.now - *peer_status.last_contact);
     out.setLastContactMillis(age.count());
   }
 }
@@ -66,11 +66,11 @@ void fill_peer(message::NodeStatus::Peer::Builder out, const node_snapshot& view
 /// On a link that drops large packets, heartbeats stop behind the first large frame, and resume on
 /// the next connection. The kernel gives up a connection after 2.5 heartbeat timeouts.
 void add_recently_heard(message::NodeStatus::Builder out, const node_context& node,
-                        const node_snapshot& view) {
+                        const node_snapshot& snapshot) {
   constexpr std::chrono::seconds redial_time{2};
-  const auto since = view.now - 3 * node.timing.heartbeat_timeout - redial_time;
+  const auto since = snapshot.now - 3 * node.timing.heartbeat_timeout - redial_time;
   std::vector<std::string> names;
-  for (const auto& each : view.peers)
+  for (const auto& each : snapshot.peers)
     if (each.cause == status_cause::silence && each.last_contact && *each.last_contact > since)
       names.push_back(each.name);
   if (!names.empty())
@@ -90,21 +90,21 @@ void fill_certificate(message::NodeStatus::Certificate::Builder out, const node_
   out.setWarning(warning);
 }
 
-void fill_services(message::NodeStatus::Builder out, const node_snapshot& view,
+void fill_services(message::NodeStatus::Builder out, const node_snapshot& snapshot,
                    const std::vector<reported_service>& services, const std::string& node,
                    bool per_partition) {
   auto list = out.initServices(static_cast<unsigned>(services.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
     const auto& service = services[i];
     if (service.partitions > 1) {
-      fill_partitioned(list[i], service, view, node, per_partition);
+      fill_partitioned(list[i], service, snapshot, node, per_partition);
       continue;
     }
 
     // With one partition, the replica's own status is the summary. Without a reply, only the name
     // is known.
-    const bool is_stored = stores_partition(view, service.name, 0);
-    if (const auto it = view.services.find(service.name); it == view.services.end()) {
+    const bool is_stored = stores_partition(snapshot, service.name, 0);
+    if (const auto it = snapshot.services.find(service.name); it == snapshot.services.end()) {
       list[i].setName(service.name);
       list[i].setRole(is_stored ? message::Role::UNKNOWN : message::Role::PROXY);
     } else {
@@ -176,7 +176,7 @@ void add_failing_groups(message::NodeStatus::Builder out, const node_context& no
 }  // namespace
 
 void fill_node_status(message::NodeStatus::Builder status, const node_context& node,
-                      const node_snapshot& view, const std::vector<reported_service>& services,
+                      const node_snapshot& snapshot, const std::vector<reported_service>& services,
                       bool per_partition) {
   // The node itself.
   status.setNode(node.name);
@@ -184,25 +184,25 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   status.setVersion(std::string{version_string});
   if (const auto id = node.identity->id(); !id.is_none())
     status.setClusterId(format_cluster_id(id));
-  status.setUptimeMillis(
-      static_cast<std::uint64_t>(std::chrono::duration_cast<milliseconds>(view.uptime).count()));
+  status.setUptimeMillis(static_cast<std::uint64_t>(
+      std::chrono::duration_cast<milliseconds>(snapshot.uptime).count()));
   status.setStoppingSinceMillis(node.departure->stopping_since_ms);
-  status.setViewVersion(view.cluster->version);
-  if (const auto controller = controller_of(view); !controller.empty())
+  status.setViewVersion(snapshot.cluster->version);
+  if (const auto controller = controller_of(snapshot); !controller.empty())
     status.setController(controller);
 
   // What it knows about each node of the cluster.
   const auto peers = node.nodes();
   auto nodes = status.initNodes(static_cast<unsigned>(peers.size()));
   for (unsigned i = 0; i < nodes.size(); ++i) {
-    fill_peer(nodes[i], view, peers[i], node);
+    fill_peer(nodes[i], snapshot, peers[i], node);
     nodes[i].setClockOffsetMillis(node.clock_offset_ms(peers[i].id));
     add_times(nodes[i], node.observed->speeds.of(peers[i].id));
   }
-  add_recently_heard(status, node, view);
+  add_recently_heard(status, node, snapshot);
 
   // Its replicas, its certificate, and the settings that it applies only after a restart.
-  fill_services(status, view, services, node.name, per_partition);
+  fill_services(status, snapshot, services, node.name, per_partition);
   if (node.access.uses_tls()) fill_certificate(status.initCertificate(), node);
   const auto settings = node.access.settings ? node.access.settings->current() : nullptr;
   // A node that runs its own file on purpose would gain nothing from a restart.
@@ -211,7 +211,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
     write_names(keys, status.initRestartKeys(static_cast<unsigned>(keys.size())));
     status.setSettingsOutdated(true);
   }
-  if (per_partition && view.metadata) add_metadata(status, *view.metadata);
+  if (per_partition && snapshot.metadata) add_metadata(status, *snapshot.metadata);
 
   // Its problems and its work. The resources come last, because they read the services above.
   add_notices_of(status, node);
@@ -221,18 +221,18 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   add_resource_status(node, status);
 }
 
-std::string node_status_json(const node_context& node, const node_snapshot& view,
+std::string node_status_json(const node_context& node, const node_snapshot& snapshot,
                              const std::vector<reported_service>& services, bool per_partition,
                              const status_extension& extension) {
   return make_json<message::NodeStatus>([&](auto status) {
-    fill_node_status(status, node, view, services, per_partition);
+    fill_node_status(status, node, snapshot, services, per_partition);
     if (extension) extension(node, status);
   });
 }
 
-std::string controller_of(const node_snapshot& view) {
-  if (!view.metadata) return {};
-  opened_frame opened{*view.metadata};
+std::string controller_of(const node_snapshot& snapshot) {
+  if (!snapshot.metadata) return {};
+  opened_frame opened{*snapshot.metadata};
   const auto status = opened.body<message::ServiceStatus>();
   return status.getRole() == message::Role::PROXY ? "" : status.getLeader().cStr();
 }
@@ -245,9 +245,9 @@ std::string dial_errors_text(const node_context& node) {
   return text;
 }
 
-std::string services_with_full_disk(const node_snapshot& view) {
+std::string services_with_full_disk(const node_snapshot& snapshot) {
   std::string names;
-  for (const auto& [service, statuses] : view.services) {
+  for (const auto& [service, statuses] : snapshot.services) {
     const bool full = std::ranges::any_of(statuses, [](const auto& each) {
       opened_frame opened{each.second};
       const auto status = opened.body<message::ServiceStatus>();

@@ -20,20 +20,20 @@ using status_extension = std::function<void(const node_context&, message::NodeSt
 /// Writes the node's status. If `per_partition` is true, includes the status of each partition's
 /// replica.
 void fill_node_status(message::NodeStatus::Builder status, const node_context& node,
-                      const node_snapshot& view, const std::vector<reported_service>& services,
+                      const node_snapshot& snapshot, const std::vector<reported_service>& services,
                       bool per_partition);
 
 /// Returns the result of fill_node_status() and `extension` as JSON.
-std::string node_status_json(const node_context& node, const node_snapshot& view,
+std::string node_status_json(const node_context& node, const node_snapshot& snapshot,
                              const std::vector<reported_service>& services, bool per_partition,
                              const status_extension& extension);
 
 /// Returns the leader that the node's replica of the metadata group knows, or an empty string.
-std::string controller_of(const node_snapshot& view);
+std::string controller_of(const node_snapshot& snapshot);
 
 /// Returns the comma-separated names of the services that reject writes on this node for lack of
 /// disk space, or an empty string if no service does.
-std::string services_with_full_disk(const node_snapshot& view);
+std::string services_with_full_disk(const node_snapshot& snapshot);
 
 /// Returns "; cannot reach NODE at ADDRESS: ERROR" for each peer whose last connection attempt has
 /// failed, for appending to the reason why the node is not ready.

@@ -340,8 +340,8 @@ class partition_assessor {
     }
 
     // These outages last until an operator acts.
-    const bool is_recovering =
-        row_ && (row_->step == move_step::frozen || (row_->surviving_disk != 0 && !health_.leader));
+    const bool is_recovering = row_ && (row_->step == move_phase::frozen ||
+                                        (row_->surviving_disk != 0 && !health_.leader));
     if (has_total_order() && is_recovering) return {finding_code::recovery_unfinished};
     if (find_cause(condition_cause::ONLY_COPY_LOST))
       return {finding_code::only_copy_lost, lost, detail};

@@ -96,18 +96,18 @@ bool is_led_by(service_status::Reader status, const std::string& node) {
   return !node.empty() && status.getLeader() == node;
 }
 
-bool stores_partition(const node_snapshot& view, const std::string& service,
+bool stores_partition(const node_snapshot& snapshot, const std::string& service,
                       std::uint32_t partition) {
   // A service without assignments runs on all nodes.
-  const auto* row = view.cluster->find_assignment(service, partition);
-  return row == nullptr || row->involves(view.node);
+  const auto* row = snapshot.cluster->find_assignment(service, partition);
+  return row == nullptr || row->involves(snapshot.node);
 }
 
 void fill_partitioned(service_status::Builder out, const reported_service& service,
-                      const node_snapshot& view, const std::string& node, bool per_partition) {
-  const auto found = view.services.find(service.name);
+                      const node_snapshot& snapshot, const std::string& node, bool per_partition) {
+  const auto found = snapshot.services.find(service.name);
   const replica_statuses none;
-  const auto& statuses = found == view.services.end() ? none : found->second;
+  const auto& statuses = found == snapshot.services.end() ? none : found->second;
 
   // Start with the summary of no replicas.
   out.setName(service.name);
@@ -117,7 +117,7 @@ void fill_partitioned(service_status::Builder out, const reported_service& servi
 
   // Count the stored partitions. One whose replica has not replied is taken for leaderless.
   for (std::uint32_t i = 0; i < service.partitions; ++i) {
-    if (!stores_partition(view, service.name, i)) continue;
+    if (!stores_partition(snapshot, service.name, i)) continue;
     out.setStoredPartitions(out.getStoredPartitions() + 1);
     if (!statuses.contains(i)) out.setLeaderlessPartitions(out.getLeaderlessPartitions() + 1);
   }

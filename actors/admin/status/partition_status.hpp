@@ -13,15 +13,16 @@ namespace understudy {
 /// pattern.
 bool is_led_by(message::ServiceStatus::Reader status, const std::string& node);
 
-/// Returns true if the node of `view` has a current, joining or retiring replica of a partition.
-bool stores_partition(const node_snapshot& view, const std::string& service,
+/// Returns true if the node of `snapshot` has a current, joining or retiring replica of a
+/// partition.
+bool stores_partition(const node_snapshot& snapshot, const std::string& service,
                       std::uint32_t partition);
 
 /// Fills `out` with the aggregated status of the service's replicas on `node`. A stored partition
-/// that is missing from `view` counts as leaderless and adds nothing to the totals. If
+/// that is missing from `snapshot` counts as leaderless and adds nothing to the totals. If
 /// `per_partition` is true, also lists the status of each replica and proxy.
 void fill_partitioned(message::ServiceStatus::Builder out, const reported_service& service,
-                      const node_snapshot& view, const std::string& node, bool per_partition);
+                      const node_snapshot& snapshot, const std::string& node, bool per_partition);
 
 /// Initializes the status fields `leader`, `replicas` and `members` if they are unset. The JSON
 /// encoder omits unset fields, and scripts rely on these three keys.

@@ -33,27 +33,27 @@ struct unreadiness {
 };
 
 /// Returns a rule that `node` breaks, or nullopt if the node is ready.
-std::optional<unreadiness> find_unreadiness(const node_context& node, const node_snapshot& view,
+std::optional<unreadiness> find_unreadiness(const node_context& node, const node_snapshot& snapshot,
                                             const std::vector<reported_service>& services);
 
 /// Like find_unreadiness(), but applies only the rules about the partitions of `services`.
-std::optional<unreadiness> find_unready_partition(const node_snapshot& view,
+std::optional<unreadiness> find_unready_partition(const node_snapshot& snapshot,
                                                   const std::vector<reported_service>& services);
 
 /// Returns the reason of find_unreadiness(), or an empty string if the node is ready.
-std::string unready_reason(const node_context& node, const node_snapshot& view,
+std::string unready_reason(const node_context& node, const node_snapshot& snapshot,
                            const std::vector<reported_service>& services);
 
 /// Returns true if the node waits for its replica of the metadata group, so that a rolling restart
 /// keeps the group's majority. Requests do not depend on that group, so the node waits only while
 /// the group can bring the replica up to date.
-bool awaits_metadata(const node_snapshot& view, const timing& timeouts);
+bool awaits_metadata(const node_snapshot& snapshot, const timing& timeouts);
 
 /// Returns why the metadata group cannot commit, as far as the node knows, or nullopt.
-std::optional<std::string> metadata_problem(const node_snapshot& view);
+std::optional<std::string> metadata_problem(const node_snapshot& snapshot);
 
 /// Returns a warning while the node is a granter that has yet to ask the other granters who holds a
 /// lease, or nullopt. Such a node is ready, because a dead granter can prolong the wait.
-std::optional<std::string> lease_warning(const node_snapshot& view);
+std::optional<std::string> lease_warning(const node_snapshot& snapshot);
 
 }  // namespace understudy

@@ -62,7 +62,7 @@ class actor_request final : public detail::running_request {
 
   const attempt_id& attempt() const { return attempt_; }
   std::uint64_t type() const { return type_; }
-  /// Returns the request_flow::user of an outside client, or 0 for an actor.
+  /// Returns the request_source::user of an outside client, or 0 for an actor.
   std::uint32_t user() const { return user_; }
   sender_id sender() const { return sender_; }
   const shared_principal& caller() const { return caller_; }

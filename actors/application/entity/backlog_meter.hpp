@@ -26,7 +26,7 @@ struct queue_progress {
   std::uint64_t done = 0;       ///< The items that have just ended.
   std::uint64_t waiting = 0;    ///< The items that have not had their turn.
   std::string awaiting_entity;  ///< The entity type that has awaited the ended items, or empty.
-  duration service_time{0};     ///< For how long these items have held their slots, in total.
+  duration service_time{0};     ///< For how long these items have held their permits, in total.
 };
 
 class backlog_meter {

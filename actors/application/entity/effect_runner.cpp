@@ -1,18 +1,18 @@
 // One attempt of an effect passes through these functions, on the event loop unless noted:
 //
-// 1. start_due() and claim_slot() take the effect from its queue, and give it a slot.
+// 1. start_due() and claim_permit() take the effect from its queue, and give it a permit.
 // 2. fetch() reads its committed record.
 // 3. run() checks whether it may start, and runs attempt::run() on a thread of its own.
 // 4. on_attempt() commits the result with finish(), or the failure with retry().
-// 5. release() frees the slot.
+// 5. release() frees the permit.
 //
 // The queues are part of the *index*, the replica's in-memory list of pending work. An effect stays
 // in its queue until its end is committed, so the runner *holds* it: it hides the effect for a
 // while. A *destination* is the name of an effect class, `SERVICE/EFFECT`. The *rank* of an effect
 // orders it among the effects of other partitions, by this node's clock.
 //
-// Each destination has a fixed number of *slots*, which limit its concurrent attempts. Its queue
-// has two *lines* that share the slots: one for first attempts, and one for retries.
+// Each destination has a fixed number of *permits*, which limit its concurrent attempts. Its queue
+// has two *lines* that share the permits: one for first attempts, and one for retries.
 #include "actors/application/entity/effect_runner.hpp"
 
 #include <understudy/entity.hpp>
@@ -148,7 +148,7 @@ void effect_runner::with_queue(std::uint32_t partition, std::string_view destina
   });
 }
 
-std::array<effect_line, 2> effect_runner::slot_usage::turns() const {
+std::array<effect_line, 2> effect_runner::permit_usage::turns() const {
   // The line with fewer running attempts goes first. In a tie, the lines alternate.
   const bool favors_retries =
       retries == first_attempts ? last == effect_line::first_attempts : retries < first_attempts;
@@ -160,7 +160,7 @@ time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions
   const auto now = relay_.now();
   auto next = time_point::max();
 
-  // Group the partitions by destination, because they share the slots of each effect class.
+  // Group the partitions by destination, because they share the permits of each effect class.
   std::erase_if(paused_until_, [now](const auto& each) { return each.second <= now; });
   std::map<std::string, std::vector<std::uint32_t>> senders;  // By destination.
   for (const auto partition : partitions) {
@@ -176,23 +176,23 @@ time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions
     });
   }
 
-  // Fill the free slots. An effect class that this version lacks gets one slot, so that run()
+  // Fill the free permits. An effect class that this version lacks gets one permit, so that run()
   // reports the obstacle.
   std::map<std::uint32_t, std::vector<std::string>> claimed;  // By partition.
   for (const auto& [destination, from] : senders) {
     const auto* info = find_effect(destination);
     const auto limit = info == nullptr ? 1 : info->concurrency;
-    const auto& used = slots_[destination];
+    const auto& used = permits_[destination];
     while (used.total() < limit) {
-      auto id = claim_slot(destination, from);
+      auto id = claim_permit(destination, from);
       if (!id) break;
       claimed[id->first].push_back(std::move(id->second));
     }
 
-    // Without a free slot, no wake-up is needed: release() wakes the relay.
+    // Without a free permit, no wake-up is needed: release() wakes the relay.
     for (const auto partition : from)
       with_queue(partition, destination, [&](effect_queue& queue) {
-        queue.note_slots_filled();
+        queue.note_permits_filled();
         if (used.total() < limit) next = std::min(next, queue.next_wake());
       });
   }
@@ -209,9 +209,9 @@ time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions
   return next;
 }
 
-std::optional<effect_runner::effect_id> effect_runner::claim_slot(
+std::optional<effect_runner::effect_id> effect_runner::claim_permit(
     const std::string& destination, const std::vector<std::uint32_t>& partitions) {
-  auto& used = slots_.at(destination);
+  auto& used = permits_.at(destination);
   for (const auto line : used.turns())
     while (const auto head = find_head(destination, line, partitions)) {
       const auto& [id, rank] = *head;
@@ -305,7 +305,7 @@ void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string
       });
 }
 
-/// Starts an attempt, or frees the slot again if the effect must wait: for an upgrade, for its
+/// Starts an attempt, or frees the permit again if the effect must wait: for an upgrade, for its
 /// abandonment, for its rank, for the rest of its backoff, or after a crash.
 void effect_runner::run(const effect_id& id, std::string record, std::int64_t now_ms) {
   const auto& host = relay_.node().entity_host;
@@ -425,7 +425,7 @@ void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& e
 
   const auto after_commit = [this, id, ended, delay, is_last](bool is_committed) {
     // Only the commit of the last failure abandons the effect, and no further attempt may run.
-    // The effect therefore keeps its slot until that commit succeeds.
+    // The effect therefore keeps its permit until that commit succeeds.
     const bool must_commit_again = !is_committed && is_last && is_pending(id);
     if (must_commit_again) {
       relay_.after(effect_backoff_min, [this, id, ended] { retry(id, ended); });
@@ -486,7 +486,7 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
         }
       },
       [this, id, ended, is_first_try](const outbox_reply* reply) {
-        // Keep the slot and repeat only the commit, so that the handler does not run again.
+        // Keep the permit and repeat only the commit, so that the handler does not run again.
         if (reply == nullptr && is_pending(id)) {
           relay_.after(effect_backoff_min, [this, id, ended] { finish(id, ended); });
           return;
@@ -512,25 +512,25 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
 
 void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage::Reader effect) {
   const std::string destination{effect_destination(id.second)};
-  // The slot of `effect` is about to become free.
-  const std::uint64_t free_slots =
-      find_effect(destination)->concurrency - slots_.at(destination).total() + 1;
+  // The permit of `effect` is about to become free.
+  const std::uint64_t free_permits =
+      find_effect(destination)->concurrency - permits_.at(destination).total() + 1;
   const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
   owner_.index.with_effect_admission(destination, [&](auto& admission, std::uint64_t waiting) {
     meters_[destination].on_progress(destination,
                                      {.done = 1,
-                                      .waiting = waiting - std::min(waiting, free_slots),
+                                      .waiting = waiting - std::min(waiting, free_permits),
                                       .awaiting_entity = awaiting,
                                       .service_time = relay_.now() - active_.at(id).fetched_at},
                                      relay_.now(), relay_.node().timing.request_timeout, admission);
   });
 }
 
-// -- Freeing slots
+// -- Freeing permits
 
-/// Frees the slot of `id`, and hides the effect for `delay`.
+/// Frees the permit of `id`, and hides the effect for `delay`.
 void effect_runner::release(const effect_id& id, duration delay) {
-  auto& used = slots_.find(effect_destination(id.second))->second;
+  auto& used = permits_.find(effect_destination(id.second))->second;
   --used.of(active_.at(id).line);
   active_.erase(id);
   hold(id, delay);
@@ -541,8 +541,8 @@ void effect_runner::rank_retries(const effect_id& id, std::int64_t now_ms) {
   const auto destination = effect_destination(id.second);
   with_queue(id.first, destination,
              [&](effect_queue& queue) { queue.rank_retries(now_ms, relay_.now()); });
-  // This slot has run no attempt, so the retries get the next one again.
-  slots_.find(destination)->second.last = effect_line::first_attempts;
+  // This permit has run no attempt, so the retries get the next one again.
+  permits_.find(destination)->second.last = effect_line::first_attempts;
   release(id, /*delay=*/{});
 }
 

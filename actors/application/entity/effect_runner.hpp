@@ -7,10 +7,10 @@
 /// its own limit of running attempts, so a system that does not respond delays only its own
 /// effects.
 ///
-/// First attempts and retries share those slots (effect_queue.hpp). A free slot goes to the line
-/// that has fewer running attempts, and the lines alternate in a tie. Strict alternation would be
-/// unfair to fast attempts: beside retries that hang, an order's charge would pass its slot to a
-/// retry, and its shipment would wait for a whole attempt again.
+/// First attempts and retries share those permits (effect_queue.hpp). A free permit goes to the
+/// line that has fewer running attempts, and the lines alternate in a tie. Strict alternation would
+/// be unfair to fast attempts: beside retries that hang, an order's charge would pass its permit to
+/// a retry, and its shipment would wait for a whole attempt again.
 ///
 /// The sender's log decides how an effect ends. Each failed attempt is committed with `failEffect`,
 /// which abandons the effect at its limit. A deadline, a cancellation or a park rule erases the
@@ -39,13 +39,14 @@ namespace understudy::entities {
 
 class effect_runner {
  public:
-  /// `wake` is called when a slot becomes free, so that the relay calls start_due() again.
+  /// `wake` is called when a permit becomes free, so that the relay calls start_due() again.
   effect_runner(node_actor& relay, const hosted_service& owner, outbox_client& client,
                 std::function<void()> wake)
       : relay_(relay), owner_(owner), client_(client), wake_(std::move(wake)) {}
 
   /// Starts the effects of `partitions` that are due, within the limits.
-  /// @returns the time at which the next effect that has a free slot is due, or time_point::max().
+  /// @returns the time at which the next effect that has a free permit is due, or
+  /// time_point::max().
   time_point start_due(const std::vector<std::uint32_t>& partitions);
   /// Postpones the effects that another node is running.
   void on_running_elsewhere(message::RunningEffects::Reader report);
@@ -69,25 +70,25 @@ class effect_runner {
     std::stop_source stop = {};
     std::string sender = {};  ///< For example `order[o-13]`. Empty until the record is fetched.
   };
-  /// The slots of one effect class.
-  struct slot_usage {
+  /// The permits of one effect class.
+  struct permit_usage {
     unsigned first_attempts = 0;
     unsigned retries = 0;
-    effect_line last = effect_line::retries;  ///< The line that has got the latest slot.
+    effect_line last = effect_line::retries;  ///< The line that has got the latest permit.
 
     unsigned& of(effect_line line) {
       return line == effect_line::retries ? retries : first_attempts;
     }
     unsigned total() const { return first_attempts + retries; }
-    /// Returns both lines, in the order in which they may claim the next slot.
+    /// Returns both lines, in the order in which they may claim the next permit.
     std::array<effect_line, 2> turns() const;
   };
 
   const detail::receiver_info* find_effect(const std::string& destination) const;
-  /// Gives a slot to the next effect for `destination` in any of `partitions`.
+  /// Gives a permit to the next effect for `destination` in any of `partitions`.
   /// @returns nullopt if no effect is due.
-  std::optional<effect_id> claim_slot(const std::string& destination,
-                                      const std::vector<std::uint32_t>& partitions);
+  std::optional<effect_id> claim_permit(const std::string& destination,
+                                        const std::vector<std::uint32_t>& partitions);
   /// Returns the effect that has waited longest in `line`, and its rank, or nullopt.
   std::optional<std::pair<effect_id, std::int64_t>> find_head(
       const std::string& destination, effect_line line,
@@ -113,12 +114,12 @@ class effect_runner {
   void finish(const effect_id& id, const std::shared_ptr<attempt>& ended);
   /// Counts a finished effect. Effects that wait for a retry do not belong to the backlog.
   void measure_backlog(const effect_id& id, message::StoredMessage::Reader effect);
-  /// Frees the effect's slot. The effect returns to its place in its line after `delay`.
+  /// Frees the effect's permit. The effect returns to its place in its line after `delay`.
   void release(const effect_id& id, duration delay);
-  /// Ranks the retries in the queue of `id`, and frees its slot. The retries keep their turn.
+  /// Ranks the retries in the queue of `id`, and frees its permit. The retries keep their turn.
   void rank_retries(const effect_id& id, std::int64_t now_ms);
-  /// Frees the slot of an effect that cannot run yet, and lets the effects behind it pass. `now_ms`
-  /// is the time of the partition.
+  /// Frees the permit of an effect that cannot run yet, and lets the effects behind it pass.
+  /// `now_ms` is the time of the partition.
   void defer(const effect_id& id, std::int64_t now_ms, duration delay);
   /// Like defer(), for the delay after the failed attempt `number`.
   void back_off(const effect_id& id, std::uint32_t number, std::int64_t now_ms, duration delay);
@@ -136,7 +137,8 @@ class effect_runner {
   timer report_timer_;
   /// By partition: the end of the pause after a failed fetch, as in a frozen cluster.
   std::map<std::uint32_t, time_point> paused_until_;
-  std::map<std::string, slot_usage, std::less<>> slots_;  ///< By `SERVICE/EFFECT`, like `meters_`.
+  std::map<std::string, permit_usage, std::less<>>
+      permits_;  ///< By `SERVICE/EFFECT`, like `meters_`.
   std::map<std::string, backlog_meter> meters_;
   /// The failed attempts whose commit has failed, as on a full disk, or whose stored delay this
   /// node is observing.

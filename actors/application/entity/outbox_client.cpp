@@ -81,7 +81,7 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
 
   // Requests that run the program's handlers may be slow. Each such kind gets its own queue in the
   // scheduler, a subflow, so that it does not hold up the others.
-  request_flow flow;
+  request_source flow;
   if (request.isDeliver() || request.isFireTimers() || request.isFinishEffect())
     flow.subflow = request.which();
   gateways_.submit(service, {capnp::typeId<message::OutboxRequest>(), std::move(body),

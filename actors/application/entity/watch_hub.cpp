@@ -1,5 +1,5 @@
 // The hub's data forms a tree: a watched_record has one repeated_read for each distinct Invoke, and
-// each read has one watcher_slot for each watcher. A read_group queues reads across records.
+// each read has one watcher_entry for each watcher. A read_group queues reads across records.
 //
 // A change reaches the watchers as follows:
 // 1. on_changed() marks the record, and schedule() queues its dirty reads.
@@ -54,7 +54,7 @@ enum class read_kind {
   late_reply,  ///< Waits for the reply to a request that the entity keeps open.
 };
 
-struct watcher_slot {
+struct watcher_entry {
   std::shared_ptr<subscription> target;
   /// The first read whose result this watcher may receive. An earlier read may have missed a write
   /// that was acknowledged before the watch started.
@@ -111,7 +111,7 @@ struct repeated_read {
   std::string_view canonical;  ///< The canonical form of the Invoke: the key in `record->reads`.
   read_kind kind = read_kind::state;
   const detail::handler_info* handler = nullptr;  ///< Set for a query and a stream.
-  std::vector<watcher_slot> watchers = {};
+  std::vector<watcher_entry> watchers = {};
   sender_id sender = sender_id::program;  ///< The watcher for whom the latest read has run.
   std::uint64_t reads_started = 0;
   std::uint64_t reads_finished = 0;
@@ -123,12 +123,12 @@ struct repeated_read {
   message::Invoke::Reader invoke() const {
     return capnp::readMessageUnchecked<message::Invoke>(as_words(canonical).begin());
   }
-  /// Returns true if `slot` is ready for the latest result, which has `digest`, and lacks it.
-  bool is_due(const watcher_slot& slot, std::uint64_t digest) const {
-    return !slot.is_blocked() && slot.digest != digest && slot.first_read <= reads_finished;
+  /// Returns true if `entry` is ready for the latest result, which has `digest`, and lacks it.
+  bool is_due(const watcher_entry& entry, std::uint64_t digest) const {
+    return !entry.is_blocked() && entry.digest != digest && entry.first_read <= reads_finished;
   }
   bool has_ready_watcher() const {
-    return !std::ranges::all_of(watchers, &watcher_slot::is_blocked);
+    return !std::ranges::all_of(watchers, &watcher_entry::is_blocked);
   }
 };
 
@@ -309,9 +309,9 @@ class watch_hub final : public node_actor {
 
   template <class Predicate>
   static void remove_watchers(repeated_read& read, Predicate is_removed) {
-    std::erase_if(read.watchers, [&](const watcher_slot& slot) {
-      if (!is_removed(slot)) return false;
-      slot.target->on_resume = nullptr;
+    std::erase_if(read.watchers, [&](const watcher_entry& entry) {
+      if (!is_removed(entry)) return false;
+      entry.target->on_resume = nullptr;
       return true;
     });
   }
@@ -453,10 +453,10 @@ class watch_hub final : public node_actor {
     invoke->setRoot(read.invoke());
 
     // The replica's scheduler charges a query to its user, like the user's other requests.
-    request_flow flow;
+    request_source flow;
     flow.sender = read.sender;
     if (read.handler != nullptr)
-      flow.user = request_flow::user_of(read.invoke().getCaller().getUser().cStr());
+      flow.user = request_source::user_of(read.invoke().getCaller().getUser().cStr());
     const auto callback = [this, &group, &read](call_outcome result) {
       on_read(group, read, std::move(result));
       --group.running;
@@ -530,8 +530,8 @@ class watch_hub final : public node_actor {
     if (page_bytes != single_row_page_bytes)
       move_watchers(read, asked,
                     page_bytes == normal_page_bytes ? small_page_bytes : single_row_page_bytes,
-                    [&](const watcher_slot& slot) {
-                      return read.is_due(slot, digest) && slot.target->needs_smaller_page(*value);
+                    [&](const watcher_entry& entry) {
+                      return read.is_due(entry, digest) && entry.target->needs_smaller_page(*value);
                     });
 
     // Those who have taken the page go on to its cursor. At the end of the stream, they return to
@@ -540,7 +540,7 @@ class watch_hub final : public node_actor {
     const bool is_at_end = *value->cursor == asked;
     if (!is_at_end || page_bytes != normal_page_bytes)
       move_watchers(read, *value->cursor, is_at_end ? normal_page_bytes : page_bytes,
-                    [&](const watcher_slot& slot) { return slot.digest == digest; });
+                    [&](const watcher_entry& entry) { return entry.digest == digest; });
     return notified;
   }
 
@@ -573,12 +573,12 @@ class watch_hub final : public node_actor {
     set_cursor(invoke, *read.handler, cursor);
     invoke.setPageBytesMax(page_bytes);
     auto& next = find_or_add(*read.record, invoke.asReader(), read.kind, read.handler);
-    remove_watchers(read, [&](const watcher_slot& slot) {
-      if (!is_selected(slot)) return false;
+    remove_watchers(read, [&](const watcher_entry& entry) {
+      if (!is_selected(entry)) return false;
       // A watcher that has not taken any value yet still needs a read that starts after it.
-      const auto first_read = slot.digest ? 0 : next.reads_started + 1;
+      const auto first_read = entry.digest ? 0 : next.reads_started + 1;
       next.watchers.push_back(
-          {.target = slot.target, .first_read = first_read, .digest = slot.digest});
+          {.target = entry.target, .first_read = first_read, .digest = entry.digest});
       return true;
     });
     mark_dirty(next);
@@ -588,14 +588,14 @@ class watch_hub final : public node_actor {
   /// that their value is stale.
   std::size_t on_failure(repeated_read& failed, const call_outcome& result) {
     if (ends_watch(failed, result)) {
-      remove_watchers(failed, [&](const watcher_slot& slot) {
+      remove_watchers(failed, [&](const watcher_entry& entry) {
         // A watcher that has joined during this read gets a read of its own.
-        if (slot.first_read > failed.reads_finished) return false;
+        if (entry.first_read > failed.reads_finished) return false;
         // A query may be parked for one caller only, because that caller has crashed nodes. The
         // other watchers stay.
-        if (result.reason == message::Reason::PARKED && slot.target->sender != failed.sender)
+        if (result.reason == message::Reason::PARKED && entry.target->sender != failed.sender)
           return false;
-        slot.target->end(result);
+        entry.target->end(result);
         return true;
       });
       return 0;
@@ -632,10 +632,10 @@ class watch_hub final : public node_actor {
     std::size_t count = 0;
     for (auto& [id, record] : records_) {
       for (auto& [canonical, read] : record.reads) {
-        remove_watchers(read, [](const watcher_slot& slot) { return slot.target->is_closed(); });
+        remove_watchers(read, [](const watcher_entry& entry) { return entry.target->is_closed(); });
         count += read.watchers.size();
         if (sends_keep_alive)
-          for (const auto& slot : read.watchers) slot.target->keep_alive();
+          for (const auto& entry : read.watchers) entry.target->keep_alive();
 
         // One read probes each partition. If another node serves it, the commit hook may report no
         // changes, so all reads of the partition are repeated.

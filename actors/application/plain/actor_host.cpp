@@ -3,10 +3,10 @@
 // 1. The request_gate holds it back until the object is ready, for example during start().
 // 2. admit() runs it at once, or queues it in the node's request_scheduler.
 // 3. handle_request() checks its order, its deadline and the limits, and calls the handler.
-// 4. run_step() turns the handler's reply or exception into the outcome.
+// 4. run_part() turns the handler's reply or exception into the outcome.
 // 5. expire_handlers() ends a coroutine that has long outlived its request.
 //
-// A handler that is a coroutine runs in several *steps*, from one suspension to the next. The last
+// A handler that is a coroutine runs in several *parts*, from one suspension to the next. The last
 // section of the file starts, stops and destroys the object. Code is *blamed* on a request or on
 // the actor: if it crashes or stalls the node, the crash counts against that.
 #include "actors/application/plain/actor_host.hpp"
@@ -194,7 +194,7 @@ struct actor_host::reply_buffer {
   in_place_builder message{bytes, short_message_words};
 };
 
-/// The coroutines of one handler. Keeps the handler's parameters alive, and runs each step under
+/// The coroutines of one handler. Keeps the handler's parameters alive, and runs each part under
 /// the limits of the request.
 class actor_host::handler_stack final : public coroutine_stack {
  public:
@@ -223,13 +223,13 @@ class actor_host::handler_stack final : public coroutine_stack {
                      (local_words + reply_.message.sizeInWords()) * sizeof(capnp::word);
     host_.scope_.lifetime().coroutine_bytes += charged_bytes_;
   }
-  void run_step(kj::FunctionParam<void()> step) override {
-    // A nested step is part of the outer one, whose budget and handling of exceptions cover it.
-    if (is_in_step_) return step();
-    is_in_step_ = true;
-    const auto leave = kj::defer([this] { is_in_step_ = false; });
-    host_.run_step(*request_, body_, handler_, reply_, [&] {
-      step();
+  void run_part(kj::FunctionParam<void()> part) override {
+    // A nested part is part of the outer one, whose budget and handling of exceptions cover it.
+    if (is_in_part_) return part();
+    is_in_part_ = true;
+    const auto leave = kj::defer([this] { is_in_part_ = false; });
+    host_.run_part(*request_, body_, handler_, reply_, [&] {
+      part();
       return has_root_ended();
     });
   }
@@ -249,7 +249,7 @@ class actor_host::handler_stack final : public coroutine_stack {
   reply_buffer reply_;
   std::optional<std::list<handler_stack*>::iterator> place_;
   std::size_t charged_bytes_ = 0;
-  bool is_in_step_ = false;
+  bool is_in_part_ = false;
 };
 
 void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
@@ -301,36 +301,36 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
   if (handler->is_coroutine) {
     // The request, its body and its reply must outlive this function, so they move to the heap.
     const auto stack = std::make_shared<handler_stack>(*this, request, body, *handler);
-    stack->run_step([&] { stack->start(*invoke(stack->reply())); });
+    stack->run_part([&] { stack->start(*invoke(stack->reply())); });
     if (stack->has_root_ended()) return;
     stack->on_first_suspension();
     return schedule_expiry(at + node().timing.request_timeout);
   }
   reply_buffer reply;
-  run_step(*request, body, *handler, reply, [&] {
+  run_part(*request, body, *handler, reply, [&] {
     invoke(reply.message);
     return true;
   });
 }
 
-/// Runs a handler, or a part of one if the handler is a coroutine. `step` returns true if the
+/// Runs a handler, or a part of one if the handler is a coroutine. `part` returns true if the
 /// handler has ended. Ends the request if the handler throws, or has ended without a responder.
-void actor_host::run_step(actor_request& request, const request_body& body,
+void actor_host::run_part(actor_request& request, const request_body& body,
                           const handler_info& handler, reply_buffer& reply,
-                          kj::FunctionParam<bool()> step) {
+                          kj::FunctionParam<bool()> part) {
   std::optional<request_budget> budget{
       std::in_place, request_limits{.bytes_max = actor_reply_bytes_max(node())}, &reply.message};
   attempt_outcome outcome;
   try {
     bool has_ended = false;
-    budget->run([&] { has_ended = step(); });
+    budget->run([&] { has_ended = part(); });
 
-    // The outcome comes later, from the responder or from a further step, unless the request has
+    // The outcome comes later, from the responder or from a further part, unless the request has
     // ended already.
     if (handler.has_responder || !has_ended || !request.is_open()) return;
     reply.message.finish();
     // A coroutine may have been resumed by an awaitable of the application, and then has written
-    // its reply outside run_step(). Check the reply's size now.
+    // its reply outside run_part(). Check the reply's size now.
     if (handler.is_coroutine) budget->check_message(reply.message, reply.bytes.size());
     outcome.emplace().reply = std::move(reply.bytes);
     outcome->kind = outcome_kind::done;
@@ -353,7 +353,7 @@ void actor_host::run_step(actor_request& request, const request_body& body,
   has_answered = true;
 
   // finish_on_loop() saves a message by calling the proxy directly. That is not allowed if this
-  // step runs inside another handler, which a current budget reveals.
+  // part runs inside another handler, which a current budget reveals.
   if (request_budget::current())
     request.finish(std::move(outcome));
   else
@@ -406,11 +406,11 @@ class actor_host::lifecycle_stack final : public coroutine_stack {
       : host_(host), on_end_(std::move(on_end)) {}
 
   /// In start(), the gate is the transport, so that it learns of the watches and reads.
-  void run_step(kj::FunctionParam<void()> step) override {
+  void run_part(kj::FunctionParam<void()> part) override {
     auto& transport = host_.object_->transport_;
     const auto restore = kj::defer([&transport, outer = transport] { transport = outer; });
     if (host_.lifecycle_ == lifecycle::starting) transport = &*host_.gate_;
-    step();
+    part();
     if (!has_root_ended() || !on_end_) return;
     const auto on_end = std::exchange(on_end_, nullptr);
     on_end();
@@ -442,7 +442,7 @@ void actor_host::start_object() {
   if (receiver_.start.make_coroutine != nullptr)
     release_requests = gate_->hold(message::Reason::UNREACHABLE,
                                    "the end of its start(), which should spawn() an endless loop");
-  run_lifecycle_step(receiver_.start, [this, release_requests] {
+  run_lifecycle_function(receiver_.start, [this, release_requests] {
     lifecycle_ = lifecycle::running;
     release_requests();
   });
@@ -474,7 +474,7 @@ void actor_host::stop_object() {
   }
   const handler_scope blamed{node().ports, work};
   lifecycle_ = lifecycle::stopping;
-  run_lifecycle_step(receiver_.stop, [this] {
+  run_lifecycle_function(receiver_.stop, [this] {
     lifecycle_ = lifecycle::stopped;
     quit_if_drained();
   });
@@ -483,30 +483,31 @@ void actor_host::stop_object() {
 /// Returns what a crash in `part`, which is stop() or the destructor, counts against. Each has its
 /// own name, because its bug is no reason to end the instances that run on the other nodes. In the
 /// actor of a connection, all code belongs to the client.
-running_work actor_host::work_of_ending(const char* part) const {
+running_work actor_host::work_of_ending(const char* function) const {
   if (own_work_.subject.has_key()) return own_work_;
   return running_work::without_key(
       intern_handler_label(std::string{part} + " of actor " + receiver_.name));
 }
 
-/// Runs start() or stop(), and then `on_end`, unless the step throws.
-void actor_host::run_lifecycle_step(const lifecycle_step& step, std::function<void()> on_end) {
-  // A plain function ends at once. It still runs as a step, so that the gate sees its watches.
-  if (step.run != nullptr) {
-    lifecycle_stack{*this, nullptr}.run_step([&] { step.run(*object_); });
+/// Runs start() or stop(), and then `on_end`, unless the function throws.
+void actor_host::run_lifecycle_function(const lifecycle_function& function,
+                                        std::function<void()> on_end) {
+  // A plain function ends at once. It still runs as a part, so that the gate sees its watches.
+  if (function.run != nullptr) {
+    lifecycle_stack{*this, nullptr}.run_part([&] { function.run(*object_); });
     return on_end();
   }
 
   // A coroutine owns its stack. The weak pointer only tells on_exit() whether it has been cut off.
   const auto stack = std::make_shared<lifecycle_stack>(*this, std::move(on_end));
   lifecycle_stack_ = stack;
-  stack->run_step([&] { stack->start(step.make_coroutine(*object_)); });
+  stack->run_part([&] { stack->start(function.make_coroutine(*object_)); });
 }
 
-void actor_host::report_cut_off(const char* step) {
+void actor_host::report_cut_off(const char* function) {
   node().ports.log->write(severity::warning, "actor_cut_off",
                           {{"actor", receiver_.name},
-                           {"step", step},
+                           {"step", function},
                            {"reason", "the actor has ended while this coroutine was waiting"}});
 }
 

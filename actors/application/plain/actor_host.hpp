@@ -58,7 +58,7 @@ class actor_host : public node_actor, public answering_actor {
   /// Returns true while the object's stop() is a suspended coroutine.
   bool is_stop_suspended() const { return lifecycle_ == lifecycle::stopping; }
   /// Returns true if stop_object() would start a coroutine.
-  bool stops_in_steps() const {
+  bool stops_as_coroutine() const {
     return lifecycle_ == lifecycle::running && receiver_.stop.make_coroutine != nullptr;
   }
   /// Runs the object's start().
@@ -91,19 +91,19 @@ class actor_host : public node_actor, public answering_actor {
   /// Returns false if the actor must drop its next message, unless that is a kill.
   virtual bool may_run() const { return true; }
 
-  /// Reports that the coroutine `step`, which is "start" or "stop", will not reach its end.
-  virtual void report_cut_off(const char* step);
+  /// Reports that the coroutine `function`, which is "start" or "stop", will not reach its end.
+  virtual void report_cut_off(const char* function);
 
   void intercept(kj::FunctionParam<void()> handle_message) final;
-  running_work work_of_ending(const char* part) const;
+  running_work work_of_ending(const char* function) const;
   void on_exit_request(caf::exit_msg& exit);
   void admit(const std::shared_ptr<actor_request>& request);
   void handle_request(const std::shared_ptr<actor_request>& request);
-  void run_step(actor_request& request, const request_body& body, const handler_info& handler,
-                reply_buffer& reply, kj::FunctionParam<bool()> step);
+  void run_part(actor_request& request, const request_body& body, const handler_info& handler,
+                reply_buffer& reply, kj::FunctionParam<bool()> part);
   void schedule_expiry(time_point due);
   void expire_handlers();
-  void run_lifecycle_step(const lifecycle_step& step, std::function<void()> on_end);
+  void run_lifecycle_function(const lifecycle_function& function, std::function<void()> on_end);
   std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
   void quit_if_drained();
   void destroy_object();

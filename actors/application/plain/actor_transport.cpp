@@ -136,7 +136,7 @@ void scope_idempotency_key(execute_request& call, const principal& caller, bool 
   if (key == 0) return;
   // The empty name is that of an anonymous HTTP client. No user can have the name "(program)".
   key = idempotency_key_of(is_public ? "" : "(program)", caller.name, std::to_string(key));
-  if (is_public) call.flow.user = request_flow::user_of("");
+  if (is_public) call.flow.user = request_source::user_of("");
 }
 
 /// Posts `msg` to the node's actor `receiver`, which may still be starting.

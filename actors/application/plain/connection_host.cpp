@@ -157,7 +157,7 @@ class connection_host final : public actor_host, private call_transport {
     end();
   }
   // Clients decide how often this happens, so it gets no log line of its own.
-  void report_cut_off(const char* step) override { count_loss(step); }
+  void report_cut_off(const char* function) override { count_loss(function); }
 
   // -- The phases
 
@@ -220,7 +220,7 @@ class connection_host final : public actor_host, private call_transport {
 
   void try_stop() {
     if (!take_room()) return;
-    if (stops_in_steps()) {
+    if (stops_as_coroutine()) {
       // A stop() that is a coroutine needs further messages, and gets a time limit of its own.
       drop_callbacks();
       has_expired_ = false;

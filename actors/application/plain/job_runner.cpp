@@ -63,7 +63,7 @@ class job_runner final : public node_actor {
     std::shared_ptr<job_body> body;
     std::shared_ptr<job_owner> object;
   };
-  /// The slots of one plain actor, and the jobs that wait for them.
+  /// The permits of one plain actor, and the jobs that wait for them.
   struct job_pool {
     unsigned running = 0;
     std::multimap<std::uint32_t, submit_job> waiting;  ///< By user, then in the order of arrival.
@@ -90,7 +90,7 @@ class job_runner final : public node_actor {
       pool.waiting.emplace(job.user, job);
       return schedule_sweep(pool);
     }
-    // A free slot is not spent on a caller that has left.
+    // A free permit is not spent on a caller that has left.
     if (job.request && job.request->is_open() && now() >= job.request->deadline()) return drop(job);
     start(pool, job);
   }
@@ -112,7 +112,7 @@ class job_runner final : public node_actor {
   }
 
   /// Checks the waiting jobs once per heartbeat, and drops those that would end too late. Otherwise
-  /// they would wait until a slot is free, and their callers would get a timeout instead of a
+  /// they would wait until a permit is free, and their callers would get a timeout instead of a
   /// rejection.
   void schedule_sweep(job_pool& pool) {
     if (pool.waiting.empty()) return;
@@ -126,7 +126,7 @@ class job_runner final : public node_actor {
     });
   }
 
-  /// Reports the actor of `pool`, whose slots are all taken, if they keep the request of `job`
+  /// Reports the actor of `pool`, whose permits are all taken, if they keep the request of `job`
   /// waiting, and none has become free for long.
   void report_if_stuck(job_pool& pool, const submit_job& job) {
     const auto timeout = node().timing.handler_timeout();
@@ -143,7 +143,8 @@ class job_runner final : public node_actor {
       node().notices->replace("jobs of " + actor, {});
   }
 
-  /// Fills the free slots. The users take turns, so that one user's jobs cannot starve the others.
+  /// Fills the free permits. The users take turns, so that one user's jobs cannot starve the
+  /// others.
   void start_waiting(job_pool& pool) {
     while (!pool.waiting.empty() && pool.running < pool.waiting.begin()->second.concurrency) {
       auto next = pool.waiting.upper_bound(pool.last_user);  // Round robin.
@@ -167,7 +168,7 @@ class job_runner final : public node_actor {
     pool.last_user = job.user;
     running_.emplace(++start_count_, running_job{job.body, job.object.lock()});
 
-    // The task runs in this actor once the job's thread has returned, and passes the slot on.
+    // The task runs in this actor once the job's thread has returned, and passes the permit on.
     node().ports.executor->run_job(
         {.work = [body = job.body] { run_job_body(*body); },
          .actor = job.actor,

@@ -2,20 +2,20 @@
 /// The actor that runs the jobs of a node's plain actors (actor::run_job()). Each job gets a thread
 /// from the executor, as an attempt of an effect does.
 ///
-/// The slots belong to the name of a plain actor, and not to one of its objects. Suppose that an
+/// The permits belong to the name of a plain actor, and not to one of its objects. Suppose that an
 /// actor starts a job that ignores its stop token, and then crashes, again and again. If each new
-/// object had slots of its own, the threads would pile up. Here the old jobs keep their slots until
-/// they return, and the new object's jobs wait.
+/// object had permits of its own, the threads would pile up. Here the old jobs keep their permits
+/// until they return, and the new object's jobs wait.
 ///
 /// A job that an open request has started is *dropped* if nobody would get its result. Dropping
 /// only the expired jobs is not enough: under overload, the oldest job would always start just
 /// before its deadline, and end after it. A job therefore waits only while it can still end before
 /// the request's wait_limit(), judged by the last job for that type of request that has ended
-/// during the wait. An older estimate would never be corrected while other jobs keep the slots
-/// busy. A job that finds a free slot starts unless its caller has left. Once the request is done,
-/// its jobs wait without a limit, because the reply may have promised them.
+/// during the wait. An older estimate would never be corrected while other jobs keep the permits
+/// busy. A job that finds a free permit starts unless its caller has left. Once the request is
+/// done, its jobs wait without a limit, because the reply may have promised them.
 ///
-/// A thread cannot be interrupted. If a request needs a slot while all of them have been busy for
+/// A thread cannot be interrupted. If a request needs a permit while all of them have been busy for
 /// timing::handler_timeout(), the runner therefore reports the actor, until one of its jobs
 /// returns.
 ///

@@ -5,11 +5,11 @@
 
 namespace understudy::detail {
 
-/// Returns true if an address that holds `own` of the `used` slots may take more. It may hold up to
-/// three times as many as are free (a dynamic threshold, as in user_shares), so a single address
+/// Returns true if an address that holds `own` of the `used` permits may take more. It may hold up
+/// to three times as many as are free (a dynamic threshold, as in user_shares), so a single address
 /// can fill at most three quarters.
-static bool is_below_port_share(std::size_t own, std::size_t used, std::size_t slots) {
-  return used < slots && own < 3 * (slots - used);
+static bool is_below_port_share(std::size_t own, std::size_t used, std::size_t permits) {
+  return used < permits && own < 3 * (permits - used);
 }
 
 bool port_calls::has_room(const std::string& address) const {

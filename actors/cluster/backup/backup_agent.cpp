@@ -360,7 +360,7 @@ class backup_agent final : public node_actor {
   }
 
   /// Runs `step` in the local replica, and then `on_result` in this actor.
-  void in_replica(const partition_ref& partition, export_step step, step_callback on_result) {
+  void in_replica(const partition_ref& partition, export_operation step, step_callback on_result) {
     // The completion runs in the replica's actor, so it passes the result back as a task.
     const auto completion = std::make_shared<snapshot_completion>(
         [agent = address(), on_result = std::move(on_result)](result<std::string> outcome) {
@@ -455,8 +455,8 @@ class backup_agent final : public node_actor {
   }
 
   /// Repeats `step` while the step fails with `overloaded`, at most until `deadline`.
-  void poll_replica(const partition_ref& partition, const export_step& step, time_point deadline,
-                    const step_callback& on_result) {
+  void poll_replica(const partition_ref& partition, const export_operation& step,
+                    time_point deadline, const step_callback& on_result) {
     const auto again = [this, partition, step, deadline, on_result] {
       poll_replica(partition, step, deadline, on_result);
     };

@@ -81,10 +81,11 @@ class node_announcer final : public node_actor {
     announce_node(*view, *known);
     submit_repair(*view);
     const auto& settings = *node().access.settings;
-    if (settings.step == file_step::none && !std::exchange(has_compared_files_, true))
+    if (settings.step == file_action::none && !std::exchange(has_compared_files_, true))
       report_file_differences();
     // The tables of new groups come from the file, so they wait until nothing speaks against it.
-    if (settings.step == file_step::none || settings.step == file_step::record) add_groups(*view);
+    if (settings.step == file_action::none || settings.step == file_action::record)
+      add_groups(*view);
     if (!known->key_hash.empty() && node().access.uses_tls()) check_certificate(*view);
   }
 

@@ -330,7 +330,7 @@ class recovery_planner {
     }
 
     // An earlier recovery has frozen the group, and will finish by itself.
-    if (row.step == move_step::frozen && !has_lost_node && best != nullptr) return done{};
+    if (row.step == move_phase::frozen && !has_lost_node && best != nullptr) return done{};
     add_group(name, index, best == nullptr, describe_kept_log(is_metadata, best));
     return done{};
   }
@@ -384,7 +384,7 @@ bool is_recovery_pending(const cluster_view& view, const node_statuses& statuses
     if (view.is_dropped(name)) continue;
     for (std::uint32_t i = 0; i < group.partitions.size(); ++i) {
       const auto& row = group.partitions[i];
-      const bool is_frozen = row.step == move_step::frozen;
+      const bool is_frozen = row.step == move_phase::frozen;
       const bool awaits_leader =
           row.surviving_disk != 0 && !has_leader_or_majority(replicas[{name, i}], row);
       // A group whose service a survivor lacks cannot finish, so nobody should wait for it.

@@ -56,7 +56,7 @@ assignment frozen_assignment(const cluster_view& view, const lost_group& group,
   if (const auto others = static_cast<std::size_t>(witnesses - replicas.begin()); others > 0)
     replicas.resize(std::min(replicas.size(), 2 * others));
   auto frozen = forced_assignment(current, std::move(replicas), {}, view.version);
-  frozen.step = move_step::frozen;
+  frozen.step = move_phase::frozen;
   frozen.is_bootstrapped = true;
   if (!empty_replica.is_none()) frozen.added_at[empty_replica] = view.version;
   return frozen;

@@ -317,7 +317,7 @@ class view_agent final : public node_actor {
     post(controller_, f);
     const auto view = node().view();
     const auto* row = view->find_assignment(metadata_group_name, 0);
-    const bool is_frozen = row != nullptr && row->step == move_step::frozen;
+    const bool is_frozen = row != nullptr && row->step == move_phase::frozen;
     if (!is_frozen || row->replicas.front() != node().id) return;
 
     opened_frame opened{f};

@@ -116,7 +116,7 @@ node_ptr metadata_context(const node_context& node) {
   context->disk_space = std::make_shared<disk_limit>();
   // The slot is copied, so the replica uses the node's scheduler if that exists already. A
   // scheduler that the replica creates stays private, like the rest of this context.
-  context->scheduler = std::make_shared<scheduler_slot>(*node.scheduler);
+  context->scheduler = std::make_shared<scheduler_holder>(*node.scheduler);
   return context;
 }
 

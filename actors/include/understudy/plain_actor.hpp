@@ -116,8 +116,8 @@ void require_job_result(const call_state& job);
 
 /// @internal The place for the value of a job.
 template <class Value>
-struct job_slot final : result_memory {
-  ~job_slot() noexcept override {}  // NOLINT: that of `Value` may be declared to throw.
+struct job_value final : result_memory {
+  ~job_value() noexcept override {}  // NOLINT: that of `Value` may be declared to throw.
 
   /// @internal Counts the elements of a container too, but not what these own.
   std::size_t size_bytes() const override {
@@ -141,7 +141,7 @@ class job_result : call_result<no_reply> {
  public:
   /// @internal Creates a handle for the job `state`, which writes `slot`.
   job_result(std::shared_ptr<detail::call_state> state,
-             std::shared_ptr<detail::job_slot<Value>> slot)
+             std::shared_ptr<detail::job_value<Value>> slot)
       : call_result(std::move(state)), slot_(std::move(slot)) {}
 
   using call_result::await_ready, call_result::completed, call_result::done,
@@ -173,7 +173,7 @@ class job_result : call_result<no_reply> {
   job_result await_resume() const { return *this; }
 
  private:
-  std::shared_ptr<detail::job_slot<Value>> slot_;
+  std::shared_ptr<detail::job_value<Value>> slot_;
 };
 
 /// The result of actor::after(delay), which a coroutine must `co_await`.
@@ -284,7 +284,7 @@ class actor : public understudy::caller {
   template <class Job, class Closure = std::decay_t<Job>,
             class Value = decltype(detail::invoke_job(std::declval<Closure&>(), {}))>
   [[nodiscard]] detail::handle_for<job_result<Value>, Job> run_job(Job&& job) {
-    const auto slot = std::make_shared<detail::job_slot<Value>>();
+    const auto slot = std::make_shared<detail::job_value<Value>>();
     auto work = [job = Closure(std::forward<Job>(job)), slot](std::stop_token stop) mutable {
       slot->value.emplace(detail::invoke_job(job, stop));
     };
@@ -327,7 +327,7 @@ app_actor place_actor(receiver_info receiver, std::function<std::shared_ptr<acto
 /// @internal Returns the start() or stop() of the class `T`, which `Call{}(T&)` calls. They cannot
 ///   be virtual functions, because a subclass chooses their return type.
 template <class T, class Call>
-lifecycle_step describe_step(Call) {
+lifecycle_function describe_step(Call) {
   constexpr bool is_function = requires(T & object) {
     { Call{}(object) } -> std::same_as<void>;
   };

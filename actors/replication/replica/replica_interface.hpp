@@ -34,9 +34,9 @@ struct replica_position;
 
 /// One step of an export, such as pinning a snapshot or reading a chunk. Runs in the replica's
 /// actor, and receives the replica's feed and position.
-using export_step = std::function<result<std::string>(change_feed&, const replica_position&)>;
+using export_operation = std::function<result<std::string>(change_feed&, const replica_position&)>;
 
-/// Receives the result of an export_step. Runs once, on any thread of the node.
+/// Receives the result of an export_operation. Runs once, on any thread of the node.
 using snapshot_callback = std::function<void(result<std::string>)>;
 
 /// Calls a snapshot_callback exactly once. If the last message or actor that holds the completion
@@ -63,7 +63,7 @@ class snapshot_completion {
 /// Makes a replica run one step of an export (snapshot_export.hpp). A replica that has no complete
 /// copy of the records reports the error `unreachable` instead.
 struct export_snapshot {
-  export_step step;
+  export_operation step;
   std::shared_ptr<snapshot_completion> completion;
 };
 

@@ -82,7 +82,7 @@ class request_batcher {
   struct open_batch {
     std::vector<request_origin> origins;
     std::vector<understudy::request_series> series;
-    std::vector<understudy::request_flow> flows;
+    std::vector<understudy::request_source> flows;
     std::vector<std::string_view> arguments;  ///< The arguments of all commands, concatenated.
     std::vector<std::size_t> argument_ends;   ///< One offset into `arguments` per command.
     /// The destination of each command. Empty if the service has only one partition.

@@ -1,4 +1,4 @@
-// Destroying the root's frame destroys all frames of a stack. A *step* is one run of the stack from
+// Destroying the root's frame destroys all frames of a stack. A *part* is one run of the stack from
 // a resumption to its next wait.
 //
 // A stack ends in one of four ways, each of which leads to destroy_frames(): the root finishes, the
@@ -88,10 +88,10 @@ bool coroutine_stack::resume_on_completion(call_state& call, coroutine_frame wai
 void coroutine_stack::resume(std::coroutine_handle<> frame) {
   const auto keep_alive = shared_from_this();
   // A client's thread may continue one branch while the program's thread still starts the next.
-  std::unique_lock lock{step_mutex_, std::defer_lock};
+  std::unique_lock lock{part_mutex_, std::defer_lock};
   if (actor_ == nullptr) lock.lock();
   ++busy_frames_;
-  run_step([&] {
+  run_part([&] {
     try {
       frame.resume();
     } catch (...) {
@@ -107,14 +107,14 @@ void coroutine_stack::resume(std::coroutine_handle<> frame) {
 }
 
 void coroutine_stack::on_root_exception() {
-  // Throw the current exception again inside a step, where a subclass can handle it.
-  run_step([] { throw; });
+  // Throw the current exception again inside a part, where a subclass can handle it.
+  run_part([] { throw; });
 }
 
 void coroutine_stack::on_root_end() noexcept {
   has_root_ended_ = true;
-  // An empty step lets a subclass see the end, even if no step of this stack is running.
-  run_step([] {});
+  // An empty part lets a subclass see the end, even if no part of this stack is running.
+  run_part([] {});
   destroy_frames();
 }
 

@@ -49,7 +49,7 @@ class coroutine_stack : public std::enable_shared_from_this<coroutine_stack> {
  public:
   virtual ~coroutine_stack() = default;
 
-  /// Runs `root` until it first waits. Like each later step, passes on an exception of `root`.
+  /// Runs `root` until it first waits. Like each later part, passes on an exception of `root`.
   void start(coroutine<void>&& root);
   /// Ends the stack as soon as all its frames wait for calls, jobs or pauses. A frame that waits
   /// for an awaitable of the application must stay, because that may still resume it. Until then
@@ -59,8 +59,8 @@ class coroutine_stack : public std::enable_shared_from_this<coroutine_stack> {
  protected:
   /// Runs the code from one `co_await` to the next, which throws what the root has thrown. An
   /// application's own awaitable resumes its frame directly, so the exception and the end of the
-  /// root are steps too, which may be nested in another step.
-  virtual void run_step(kj::FunctionParam<void()> step) { step(); }
+  /// root are parts too, which may be nested in another part.
+  virtual void run_part(kj::FunctionParam<void()> part) { part(); }
   /// Is called once cancel() has taken effect.
   virtual void on_cancelled() {}
   bool has_root_ended() const { return has_root_ended_; }
@@ -95,7 +95,7 @@ class coroutine_stack : public std::enable_shared_from_this<coroutine_stack> {
   request_link request_;             ///< The request for which the root was started.
   actor_lifetime* actor_ = nullptr;  ///< Null outside a plain actor.
   std::optional<std::stop_callback<std::function<void()>>> on_actor_end_;
-  std::recursive_mutex step_mutex_;  ///< Only outside a plain actor.
+  std::recursive_mutex part_mutex_;  ///< Only outside a plain actor.
   /// Poisoned results stay allocated for a while, or the next reply would take their place.
   std::list<std::shared_ptr<result_memory>> quarantine_;
   std::size_t quarantined_bytes_ = 0;

@@ -75,7 +75,7 @@ struct state_usage {
 };
 
 /// The start() or the stop() of a plain actor. Exactly one of the members is set.
-struct lifecycle_step {
+struct lifecycle_function {
   void (*run)(actor&) = nullptr;
   coroutine<void> (*make_coroutine)(actor&) = nullptr;
 };
@@ -106,8 +106,8 @@ struct receiver_info {
   std::vector<step_info> steps = {};
   /// Calls the entity's `finished()`.
   std::function<void(invocation&, const ending&)> finish_steps = {};
-  lifecycle_step start = {};  ///< Set for a plain actor.
-  lifecycle_step stop = {};   ///< Set for a plain actor.
+  lifecycle_function start = {};  ///< Set for a plain actor.
+  lifecycle_function stop = {};   ///< Set for a plain actor.
 
   /// Returns the handler for messages, or for the answers to messages, with the Cap'n Proto type id
   /// `type`. Returns null if there is no such handler.

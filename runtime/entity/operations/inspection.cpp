@@ -1,4 +1,4 @@
-// The class operator_step executes one request. execute() selects the action. Most actions are
+// The class operator_operation executes one request. execute() selects the action. Most actions are
 // built on search(), which visits the records of one *section* (one kind of the framework's
 // records, such as timers) in the order of their names, until a limit is reached. The reply then
 // carries a *cursor* of the form `NUMBER NAME`, with which the operator's tool continues.
@@ -80,10 +80,10 @@ bool is_selected_flow(message::WorkFilter::Flows::Reader filter, message::Flow::
 }
 
 /// Executes one OperatorRequest.
-class operator_step {
+class operator_operation {
  public:
-  operator_step(const entity_host& host, const hosted_service& owner, record_view& view,
-                OperatorReply::Builder reply)
+  operator_operation(const entity_host& host, const hosted_service& owner, record_view& view,
+                     OperatorReply::Builder reply)
       : owner_(owner),
         view_(view),
         partition_(view.partition().index),
@@ -513,7 +513,7 @@ class operator_step {
 void execute_operator_request(const entity_host& host, const hosted_service& owner,
                               record_view& view, OperatorRequest::Reader request,
                               OperatorReply::Builder reply) {
-  operator_step{host, owner, view, reply}.execute(request);
+  operator_operation{host, owner, view, reply}.execute(request);
 }
 
 }  // namespace understudy::entities

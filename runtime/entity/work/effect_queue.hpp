@@ -4,7 +4,7 @@
 /// First attempts and retries wait in separate lines, each ordered by the time at which its
 /// attempts became due. One line would not do. If new effects went first, an overload would keep
 /// the retries waiting until their deadlines. In a single FIFO queue, a new effect would wait for
-/// a whole round of retries that hang. The relay shares its slots between the two lines.
+/// a whole round of retries that hang. The relay shares its permits between the two lines.
 ///
 /// The order follows from the records, so a new leader continues with the same order. Only the
 /// relay knows how long an effect must still wait, and takes the effect out of its line until then.
@@ -63,12 +63,12 @@ class effect_queue {
   time_point next_wake() const;
   /// Returns nullopt if `line` is empty.
   std::optional<head> front(effect_line line) const;
-  /// Records that the relay has started all the attempts for which it has slots.
-  void note_slots_filled() { has_backlog_ = waiting_count() > 0; }
+  /// Records that the relay has started all the attempts for which it has permits.
+  void note_permits_filled() { has_backlog_ = waiting_count() > 0; }
 
   /// Returns the number of first attempts that are in their line.
   std::size_t waiting_count() const { return lines_.front().size(); }
-  /// Returns true if first attempts wait for a slot, and not merely for the relay's next pass.
+  /// Returns true if first attempts wait for a permit, and not merely for the relay's next pass.
   bool has_backlog() const { return has_backlog_ && waiting_count() > 0; }
   bool contains(std::string_view name) const { return items_.contains(name); }
   std::size_t size() const { return items_.size(); }

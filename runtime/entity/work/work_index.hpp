@@ -204,7 +204,7 @@ class work_index {
 
   /// Returns true if `entity` may open another request in `partition`.
   ///
-  /// The partitions that this node drives share the slots of an effect, and therefore also its
+  /// The partitions that this node drives share the permits of an effect, and therefore also its
   /// allowance. With an allowance for each, 32 partitions would each keep their own backlog, and an
   /// accepted flow would wait behind all of them.
   bool admits(std::uint32_t partition, std::string_view entity, time_point now);

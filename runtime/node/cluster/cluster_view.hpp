@@ -73,7 +73,7 @@ struct peer {
 };
 
 /// The step of a move. actors/cluster/metadata/placement/move_steps.hpp has the transitions.
-enum class move_step : std::uint8_t {
+enum class move_phase : std::uint8_t {
   none,
   /// Multi-writer: the joining node copies the records, and counts toward no quorum.
   copying,
@@ -90,7 +90,7 @@ struct assignment {
   std::uint64_t version = 1;
   /// The replicas, in the order of preference. In the step `switching`, the new replicas.
   std::vector<node_id> replicas = {};
-  move_step step = move_step::none;
+  move_phase step = move_phase::none;
   /// The nodes that the move adds. Only a reversal or a recovery of a Raft group has several.
   std::vector<node_id> joining = {};
   /// The replica that the move removes, or none.
@@ -120,7 +120,7 @@ struct assignment {
   std::vector<node_id> involved_nodes() const;
   /// Returns the assignment version that added `node`, or 1 for an initial replica.
   std::uint64_t since(node_id node) const;
-  bool is_moving() const { return step != move_step::none; }
+  bool is_moving() const { return step != move_phase::none; }
 
   friend bool operator==(const assignment&, const assignment&) = default;
 };

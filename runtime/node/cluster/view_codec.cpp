@@ -76,7 +76,7 @@ void write_assignment(const assignment& from, message::ClusterView::Assignment::
 assignment read_assignment(message::ClusterView::Assignment::Reader from) {
   assignment read{.version = from.getVersion(),
                   .replicas = read_ids(from.getReplicas()),
-                  .step = checked_enum(from.getStep(), move_step::frozen),
+                  .step = checked_enum(from.getStep(), move_phase::frozen),
                   .joining = read_ids(from.getJoining()),
                   .leaving = {from.getLeaving()},
                   .previous = read_ids(from.getPrevious()),

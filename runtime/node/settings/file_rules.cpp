@@ -12,25 +12,25 @@ settings_source choose_source(const file_facts& file) {
   return takes_file ? settings_source::file : settings_source::stored;
 }
 
-file_step next_file_step(const file_facts& file, const running_facts& node) {
+file_action next_file_action(const file_facts& file, const running_facts& node) {
   const bool has_started_with_file = node.source == settings_source::file;
-  if (has_started_with_file && file.has_stored_failed) return file_step::report_fallback;
-  if (file.age == file_age::not_applied) return file_step::none;
-  if (file.has_file_failed) return file_step::report_refusal;
+  if (has_started_with_file && file.has_stored_failed) return file_action::report_fallback;
+  if (file.age == file_age::not_applied) return file_action::none;
+  if (file.has_file_failed) return file_action::report_refusal;
 
   if (file.age == file_age::is_new) {
     if (!file.refusal.empty())
-      return has_started_with_file ? file_step::restart : file_step::report_refusal;
+      return has_started_with_file ? file_action::restart : file_action::report_refusal;
     const bool runs_file =
         has_started_with_file || (!file.differs_in_start_keys && !node.needs_restart);
     if (!runs_file)
-      return file.equals_stored_settings ? file_step::restart : file_step::report_refusal;
-    return node.has_started ? file_step::commit : file_step::await_start;
+      return file.equals_stored_settings ? file_action::restart : file_action::report_refusal;
+    return node.has_started ? file_action::commit : file_action::await_start;
   }
 
-  if (file.age == file_age::unrecorded) return file_step::record;
-  if (file.equals_stored_settings && node.needs_restart) return file_step::restart;
-  return file_step::none;
+  if (file.age == file_age::unrecorded) return file_action::record;
+  if (file.equals_stored_settings && node.needs_restart) return file_action::restart;
+  return file_action::none;
 }
 
 status check_file_may_run(const std::string& stored, const std::string& file, bool is_new) {

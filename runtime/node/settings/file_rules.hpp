@@ -47,7 +47,7 @@ struct running_facts {
   bool has_started = false;    ///< True if the replicas are open, and the actors run.
 };
 
-enum class file_step {
+enum class file_action {
   await_start,      ///< Waits until the node has started with the file.
   commit,           ///< Replaces the stored settings by the file, and records the hash.
   record,           ///< Only records the hash.
@@ -78,7 +78,7 @@ settings_source choose_source(const file_facts& file);
 /// | is not recorded for this node              | a later pod, or a join       | record          |
 /// | is stored, but the node runs other values  | after a rollback elsewhere   | restart         |
 /// | any other                                  | a plain restart              | none            |
-file_step next_file_step(const file_facts& file, const running_facts& node);
+file_action next_file_action(const file_facts& file, const running_facts& node);
 
 /// Checks that a node may run the settings `file` in a cluster with the settings `stored`, which
 /// this version of the program need not be able to parse. A file that is not `is_new` serves only

@@ -61,7 +61,7 @@ node_settings::node_settings(cluster_config started, understudy::repair repair,
                        has_plain_port_beyond_loopback(started_)),
       current_(std::make_shared<const snapshot>(
           snapshot{{origin_of(started_).shared_settings}, {}, started_})) {
-  step = plan_.knows_cluster ? file_step::await_start : file_step::none;
+  step = plan_.knows_cluster ? file_action::await_start : file_action::none;
   is_recording_start = plan_.has_other_source && !plan_.record.is_proven;
 
   // The cluster exists, and its rules may be stricter than those with which the node has started.
@@ -83,8 +83,8 @@ node_settings::node_settings(cluster_config started, understudy::repair repair,
 
 bool node_settings::runs_unstored_file() const {
   const auto now = step.load();
-  return plan_.source == settings_source::file && now != file_step::none &&
-         now != file_step::record;
+  return plan_.source == settings_source::file && now != file_action::none &&
+         now != file_action::record;
 }
 
 std::shared_ptr<const node_settings::snapshot> node_settings::current() const {

@@ -74,7 +74,7 @@ class node_settings {
   /// Checks a change against the view and the program. Set before any actor starts.
   std::function<status(const cluster_view&, const versioned_text&, bool allows_new_tables)> check;
   /// What the settings agent does with the node's file.
-  std::atomic<file_step> step;
+  std::atomic<file_action> step;
   /// True until the success of the start is on the disk. The node is not ready before, or the next
   /// restart could take this start for a failed one, and choose the other source.
   std::atomic<bool> is_recording_start;

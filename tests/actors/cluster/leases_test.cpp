@@ -162,7 +162,7 @@ class granter_group {
     commit(metadata::begin_move(move_protocol::lease, row(), id(add), id(remove), next_version()));
   }
   void cancel() { commit(metadata::cancel_move(move_protocol::lease, row(), next_version())); }
-  bool reaches(move_step step) {
+  bool reaches(move_phase step) {
     return sim.run_until([&] { return row().step == step; }, 20s);
   }
   bool gets_holder() {
@@ -245,7 +245,7 @@ TEST(Granters, HolderKeepsItsLeaseFromOneGranterToFiveAndBack) {
   for (const auto& [add, remove] : moves) {
     group.move(add, remove);
     ASSERT_TRUE(group.row().is_moving());
-    ASSERT_TRUE(group.reaches(move_step::none)) << add << " " << remove;
+    ASSERT_TRUE(group.reaches(move_phase::none)) << add << " " << remove;
   }
   group.sim.run_for(3s);
   EXPECT_EQ(group.instances.holder(), "a");
@@ -257,7 +257,7 @@ TEST(Granters, HolderKeepsItsLeaseWhileAnotherGranterIsDown) {
   const auto names = group.granters();
   group.sim.node(names[2]).crash();
   group.move("d", names[1]);
-  ASSERT_TRUE(group.reaches(move_step::none));
+  ASSERT_TRUE(group.reaches(move_phase::none));
   group.sim.run_for(3s);
   EXPECT_EQ(group.instances.holder(), names[0]);
   EXPECT_EQ(group.instances.all.size(), 1u);
@@ -267,7 +267,7 @@ TEST(Granters, HolderHandsOverBeforeItsMoveEnds) {
   for (const auto& granters : {node_names{"a"}, node_names{"a", "b", "c"}}) {
     granter_group group{granters};
     group.move("d", group.instances.holder());
-    ASSERT_TRUE(group.reaches(move_step::none));
+    ASSERT_TRUE(group.reaches(move_phase::none));
     EXPECT_TRUE(group.instances.all.front().has_ended);
     ASSERT_TRUE(group.gets_holder());
     EXPECT_EQ(group.instances.all.back().reason, start_reason::takeover);
@@ -275,7 +275,7 @@ TEST(Granters, HolderHandsOverBeforeItsMoveEnds) {
 }
 
 TEST(Granters, MoveIsCancelledIfTheJoiningNodeDiesInAnyStep) {
-  for (const auto step : {move_step::copying, move_step::switching})
+  for (const auto step : {move_phase::copying, move_phase::switching})
     for (const auto& granters : {node_names{"a"}, node_names{"a", "b", "c"}}) {
       granter_group group{granters};
       const auto before = group.row().replicas;
@@ -284,7 +284,7 @@ TEST(Granters, MoveIsCancelledIfTheJoiningNodeDiesInAnyStep) {
       group.sim.node("d").crash();
       group.sim.run_for(3s);
       group.cancel();
-      ASSERT_TRUE(group.reaches(move_step::none));
+      ASSERT_TRUE(group.reaches(move_phase::none));
       EXPECT_EQ(group.row().replicas, before);
       EXPECT_TRUE(group.gets_holder());
     }
@@ -295,7 +295,7 @@ TEST(Granters, OutdatedHolderGetsNoGrantFromAnUpdatedGranter) {
   const auto names = group.granters();
   group.outdated = {names[0]};
   group.move("d", names[0]);
-  ASSERT_TRUE(group.reaches(move_step::switching));
+  ASSERT_TRUE(group.reaches(move_phase::switching));
   group.sim.run_for(500ms);
   group.sim.network().isolate({names[0], names[1]});
   group.sim.run_for(5s);
@@ -311,7 +311,7 @@ TEST(Granters, NewGranterWaitsForALeaseThatItHasNotGranted) {
   group.sim.run_for(3s);
   ASSERT_EQ(group.instances.holder(), names[0]);
   group.move("d", names[0]);
-  ASSERT_TRUE(group.reaches(move_step::none));
+  ASSERT_TRUE(group.reaches(move_phase::none));
   group.sim.run_for(2s);
   ASSERT_TRUE(group.gets_holder());
   EXPECT_NE(group.instances.holder(), names[0]);
@@ -332,7 +332,7 @@ TEST(Granters, NewGranterStoresTheHighestEpoch) {
   group.sim.node(names[0]).crash();
   group.sim.node(names[2]).start();
   group.move("d", names[0]);
-  ASSERT_TRUE(group.reaches(move_step::none));
+  ASSERT_TRUE(group.reaches(move_phase::none));
   // Heartbeats also carry the epoch, so all nodes must lose their memory.
   for (const auto& each : group.sim.nodes()) group.sim.node(each).crash();
   for (const auto& each : {names[2], std::string{"d"}}) group.sim.node(each).start();
@@ -346,7 +346,7 @@ TEST(Granters, LostDiskDoesNotReviveAnOldAssignment) {
   group.outdated = {"b"};
   group.sim.network().isolate({"b"});
   group.move("d", "a");
-  ASSERT_TRUE(group.reaches(move_step::none));
+  ASSERT_TRUE(group.reaches(move_phase::none));
   group.outdated = {"a", "b"};
   group.sim.network().heal();
   group.sim.network().isolate({"a", "b"});
@@ -358,7 +358,7 @@ TEST(Granters, LostDiskDoesNotReviveAnOldAssignment) {
 TEST(Granters, GranterWithALostDiskCountsAgainAfterItHasMerged) {
   granter_group group{{"a", "b", "c"}};
   group.move("d", group.granters()[1]);
-  ASSERT_TRUE(group.reaches(move_step::none));
+  ASSERT_TRUE(group.reaches(move_phase::none));
   group.sim.run_for(1s);
   group.lose_disk("d", "d");
   group.sim.run_for(3s);
@@ -397,7 +397,7 @@ TEST(GrantersSweep, NeverHasTwoHoldersUnderRandomMovesAndFaults) {
       });
     group.sim.run_with_faults(seed % 2 == 0 ? intensity::rough : intensity::brutal, 15s);
     group.outdated.clear();
-    if (!group.reaches(move_step::none)) group.sim.fail("the move does not end");
+    if (!group.reaches(move_phase::none)) group.sim.fail("the move does not end");
     group.sim.run_for(2s);
     if (!group.gets_holder()) group.sim.fail("no instance runs");
   });

@@ -338,7 +338,7 @@ std::string name_in(simulated_cluster& cluster, node_id node) {
   return cluster.view()->find(node)->name;
 }
 
-bool wait_for_step(simulated_cluster& cluster, move_step step) {
+bool wait_for_step(simulated_cluster& cluster, move_phase step) {
   return cluster.advance_until([&] { return first_assignment(cluster).step == step; }, 20s);
 }
 
@@ -518,7 +518,7 @@ TEST(MultiWriterBudget, CopiesALogInWhichTheWritersAlternate) {
 
 // Compare scylladb/scylladb#16527: a move must cope with a node that dies for good.
 TEST(MultiWriterRebuild, ReplacesAJoiningNodeThatDiesInAnyStep) {
-  for (const auto step : {move_step::copying, move_step::switching}) {
+  for (const auto step : {move_phase::copying, move_phase::switching}) {
     simulated_cluster cluster{elastic_options(leaderless, 7, 3), record_counter_service};
     ASSERT_TRUE(cluster.wait_for_moves());
     ASSERT_EQ(value_of(cluster, begin_add(cluster, "a", "x")), 1);

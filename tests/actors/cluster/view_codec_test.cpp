@@ -9,7 +9,7 @@ namespace {
 cluster_view view_with_every_field() {
   const auto a = node_id_of("a"), b = node_id_of("b"), c = node_id_of("c");
   const assignment moving{
-      7, {c}, move_step::switching, {c}, a, {a}, {a, b}, 99, {{c, 6}}, true, true, 10, 11, 12};
+      7, {c}, move_phase::switching, {c}, a, {a}, {a, b}, 99, {{c, 6}}, true, true, 10, 11, 12};
   return {.version = first_view_version(2),
           .nodes = {{a,
                      "a",

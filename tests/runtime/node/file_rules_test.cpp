@@ -14,61 +14,61 @@ struct file_case {
   const char* example;
   file_facts file;
   settings_source source;
-  file_step step;  ///< Once the node has started with `source`.
+  file_action step;  ///< Once the node has started with `source`.
 };
 
 const file_case file_cases[] = {
-    {"a plain restart", {file_age::recorded, "", true}, from_view, file_step::none},
-    {"after `settings apply`", {file_age::recorded}, from_view, file_step::none},
-    {"a seed file", {file_age::not_applied}, from_view, file_step::none},
-    {"a rollout", {file_age::is_new}, from_file, file_step::commit},
+    {"a plain restart", {file_age::recorded, "", true}, from_view, file_action::none},
+    {"after `settings apply`", {file_age::recorded}, from_view, file_action::none},
+    {"a seed file", {file_age::not_applied}, from_view, file_action::none},
+    {"a rollout", {file_age::is_new}, from_file, file_action::commit},
     {"a rollout after `settings apply`",
      {file_age::is_new, "", true},
      from_view,
-     file_step::commit},
-    {"a later pod", {file_age::unrecorded, "", true}, from_view, file_step::record},
-    {"a join with an old file", {file_age::unrecorded}, from_view, file_step::record},
-    {"a typing error", {file_age::is_new, "unknown key"}, from_view, file_step::report_refusal},
+     file_action::commit},
+    {"a later pod", {file_age::unrecorded, "", true}, from_view, file_action::record},
+    {"a join with an old file", {file_age::unrecorded}, from_view, file_action::record},
+    {"a typing error", {file_age::is_new, "unknown key"}, from_view, file_action::report_refusal},
     {"a file that has failed",
      {.age = file_age::is_new, .has_file_failed = true},
      from_view,
-     file_step::report_refusal},
+     file_action::report_refusal},
     {"stored settings that have failed",
      {.age = file_age::recorded, .has_stored_failed = true},
      from_file,
-     file_step::report_fallback},
+     file_action::report_fallback},
     {"likewise, without --apply-settings",
      {.age = file_age::not_applied, .has_stored_failed = true},
      from_file,
-     file_step::report_fallback},
+     file_action::report_fallback},
     {"likewise, with a file for other data",
      {.age = file_age::recorded, .refusal = "cannot change", .has_stored_failed = true},
      from_view,
-     file_step::none},
+     file_action::none},
 };
 
 TEST(FileRules, ChooseTheSourceAndTheStep) {
   for (const auto& each : file_cases) {
     EXPECT_EQ(choose_source(each.file), each.source) << each.example;
-    EXPECT_EQ(next_file_step(each.file, {.source = each.source, .has_started = true}), each.step)
+    EXPECT_EQ(next_file_action(each.file, {.source = each.source, .has_started = true}), each.step)
         << each.example;
   }
 }
 
 TEST(FileRules, CommitOnlyAFileWithWhichTheNodeHasStarted) {
-  EXPECT_EQ(next_file_step({file_age::is_new}, {from_file}), file_step::await_start);
+  EXPECT_EQ(next_file_action({file_age::is_new}, {from_file}), file_action::await_start);
   const running_facts with_stored{.source = from_view, .has_started = true};
-  EXPECT_EQ(next_file_step({.age = file_age::is_new, .differs_in_start_keys = true}, with_stored),
-            file_step::report_refusal);
-  EXPECT_EQ(next_file_step({file_age::is_new}, with_stored), file_step::commit) << "only live keys";
-  EXPECT_EQ(next_file_step({file_age::is_new, "too few nodes"}, {from_file}), file_step::restart);
+  EXPECT_EQ(next_file_action({.age = file_age::is_new, .differs_in_start_keys = true}, with_stored),
+            file_action::report_refusal);
+  EXPECT_EQ(next_file_action({file_age::is_new}, with_stored), file_action::commit) << "only live keys";
+  EXPECT_EQ(next_file_action({file_age::is_new, "too few nodes"}, {from_file}), file_action::restart);
 }
 
 TEST(FileRules, RestartANodeOnlyForTheSettingsOfItsOwnFile) {
   const running_facts outdated{.needs_restart = true, .has_started = true};
-  EXPECT_EQ(next_file_step({file_age::recorded, "", true}, outdated), file_step::restart);
-  EXPECT_EQ(next_file_step({file_age::is_new, "", true}, outdated), file_step::restart);
-  EXPECT_EQ(next_file_step({file_age::recorded, "", false}, outdated), file_step::none);
+  EXPECT_EQ(next_file_action({file_age::recorded, "", true}, outdated), file_action::restart);
+  EXPECT_EQ(next_file_action({file_age::is_new, "", true}, outdated), file_action::restart);
+  EXPECT_EQ(next_file_action({file_age::recorded, "", false}, outdated), file_action::none);
 }
 
 TEST(FileRules, RefuseAFileThatTheDataForbids) {

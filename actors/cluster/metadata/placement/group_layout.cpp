@@ -47,7 +47,7 @@ group_layout::group_layout(node_table& nodes, std::string_view name,
     auto& to = replicas_[partition];
     to.reserve(current.replicas.size() + 1);
     // A move that is still copying has not changed the list yet, so its result is anticipated.
-    const bool is_copying = current.step == move_step::copying;
+    const bool is_copying = current.step == move_phase::copying;
     for (const auto node : current.replicas)
       if (!is_copying || node != current.leaving) to.push_back(nodes.index_of(node));
     if (is_copying)

@@ -16,7 +16,7 @@ assignment with_version(assignment row, std::uint64_t version) {
 
 /// Replaces the leaving replica by the joining node, at the same rank.
 assignment switched(assignment row) {
-  row.step = move_step::switching;
+  row.step = move_phase::switching;
   row.previous = row.replicas;
   row.replicas.insert(std::ranges::find(row.replicas, row.leaving), row.joining.begin(),
                       row.joining.end());
@@ -26,7 +26,7 @@ assignment switched(assignment row) {
 
 /// Returns `row` with its move ended. The retiring nodes stay, unless the caller drops them.
 assignment without_move(assignment row) {
-  row.step = move_step::none;
+  row.step = move_phase::none;
   row.joining.clear();
   row.leaving = {};
   row.previous.clear();
@@ -68,7 +68,7 @@ std::optional<assignment> keep_best_log(assignment row, std::span<const move_rep
   if (best == nullptr) return std::nullopt;
 
   // The group restarts from that one replica, and all others join it.
-  row.step = move_step::switching;
+  row.step = move_phase::switching;
   row.previous = {best->node};
   row.joining = row.replicas;
   std::erase(row.joining, best->node);
@@ -78,7 +78,7 @@ std::optional<assignment> keep_best_log(assignment row, std::span<const move_rep
 
 std::optional<assignment> advance_raft(assignment row, std::span<const move_report> reports,
                                        std::uint64_t version) {
-  if (row.step == move_step::frozen) return keep_best_log(std::move(row), reports, version);
+  if (row.step == move_phase::frozen) return keep_best_log(std::move(row), reports, version);
   // Only the leader reports, once it has committed the new members.
   if (!row.is_moving() || completion_by(reports, {}) == nullptr) return std::nullopt;
   row.retiring.clear();
@@ -114,7 +114,7 @@ std::optional<assignment> advance_multi_writer(assignment row,
   });
   if (report == reports.end()) return std::nullopt;
   row.is_bootstrapped = true;
-  if (row.step == move_step::switching) return without_move(std::move(row));
+  if (row.step == move_phase::switching) return without_move(std::move(row));
   row.joining_disk = report->disk_id;
   return switched(std::move(row));
 }
@@ -130,7 +130,7 @@ std::optional<assignment> advance_multi_writer(assignment row,
 /// - A move that only removes a replica begins with its switch, and must go on too.
 std::optional<assignment> cancel_multi_writer(assignment row) {
   const bool is_removal = row.joining.empty();
-  if (row.step == move_step::switching && (is_removal || row.replicas.size() == 1))
+  if (row.step == move_phase::switching && (is_removal || row.replicas.size() == 1))
     return std::nullopt;
   return without_move(std::move(row));
 }
@@ -151,7 +151,7 @@ std::optional<assignment> advance_lease(assignment row, std::span<const move_rep
   const bool is_step_complete =
       row.joining.empty() ? is_completed_by_majority(row, reports) : joined != nullptr;
   if (!is_step_complete) return std::nullopt;
-  if (row.step == move_step::copying) {
+  if (row.step == move_phase::copying) {
     row.joining_disk = joined->disk_id;
     return switched(std::move(row));
   }
@@ -164,7 +164,7 @@ std::optional<assignment> advance_lease(assignment row, std::span<const move_rep
 /// joining node (promise_merge.hpp). A move that only removes a cannot be reversed in this way: a
 /// would ask only the remaining granters, which may not have learned the newest grant yet.
 std::optional<assignment> cancel_lease(assignment row, std::uint64_t version) {
-  if (row.step == move_step::copying) return without_move(std::move(row));
+  if (row.step == move_phase::copying) return without_move(std::move(row));
   if (row.joining.empty()) return std::nullopt;
   std::swap(row.replicas, row.previous);
   std::swap(row.joining, row.retiring);
@@ -191,7 +191,7 @@ std::optional<assignment> begin_move(move_protocol protocol, const assignment& c
 
   // Raft copies the records by its own means, and a removal copies nothing. Both begin with the
   // switch.
-  next.step = move_step::copying;
+  next.step = move_phase::copying;
   if (protocol == move_protocol::consensus || add.is_none()) next = switched(std::move(next));
   return with_version(std::move(next), version);
 }
@@ -211,7 +211,7 @@ std::optional<assignment> advance_move(move_protocol protocol, const assignment&
 }
 
 bool is_still_copying(move_protocol protocol, const assignment& current) {
-  if (protocol != move_protocol::consensus) return current.step == move_step::copying;
+  if (protocol != move_protocol::consensus) return current.step == move_phase::copying;
   // A Raft move has no step `copying`. A move back and a recovery are not the planner's moves.
   return !current.joining.empty() && !current.is_reversal && current.surviving_disk == 0;
 }
@@ -234,7 +234,7 @@ assignment retarget_move(assignment current, node_id lost, std::uint64_t version
 
 std::optional<assignment> cancel_move(move_protocol protocol, const assignment& current,
                                       std::uint64_t version) {
-  if (!current.is_moving() || current.step == move_step::frozen) return std::nullopt;
+  if (!current.is_moving() || current.step == move_phase::frozen) return std::nullopt;
   std::optional<assignment> next;
   if (protocol == move_protocol::consensus)
     next = cancel_raft(current);

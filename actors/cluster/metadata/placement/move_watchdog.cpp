@@ -21,7 +21,7 @@ constexpr std::int64_t snapshot_bytes_per_second_min = 16 << 20;
 
 std::string describe_move(const cluster_view& view, const std::string& name,
                           const assignment& row) {
-  if (row.step == move_step::frozen) return "the recovery of " + name;
+  if (row.step == move_phase::frozen) return "the recovery of " + name;
   const auto* to = row.joining.empty() ? nullptr : view.find(row.joining.front());
   return "the move of " + name + (to == nullptr ? "" : " to " + to->name);
 }

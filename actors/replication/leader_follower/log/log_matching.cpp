@@ -7,8 +7,8 @@
 
 namespace understudy::raft::rules {
 
-append_verdict match_previous(const change_log& log, log_index previous,
-                              understudy::epoch previous_epoch, log_index commit) {
+append_check match_previous(const change_log& log, log_index previous,
+                            understudy::epoch previous_epoch, log_index commit) {
   // A gap: the leader must go back to the end of this log.
   if (previous > log.last_index()) return {false, log.last_index().next()};
   auto local_epoch = log.epoch_at(previous);

@@ -11,7 +11,7 @@
 namespace understudy::raft::rules {
 
 /// The result of the consistency check for one append request.
-struct append_verdict {
+struct append_check {
   bool accepted = false;
   log_index hint;  ///< If rejected: the index from which the leader should resend entries.
   /// If rejected: true if the leader's log conflicts with locally committed entries, and the local
@@ -22,8 +22,8 @@ struct append_verdict {
 /// at or below the commit index `commit` is possible only after too many disks were lost. In that
 /// case, the follower asks the leader to resend from below `commit`, to find where the two logs
 /// diverge.
-append_verdict match_previous(const change_log& log, log_index previous,
-                              understudy::epoch previous_epoch, log_index commit);
+append_check match_previous(const change_log& log, log_index previous,
+                            understudy::epoch previous_epoch, log_index commit);
 
 /// Returns the number of leading `entries` that are already in `log` with the same epoch. The next
 /// entry, if any, is new or conflicting. Skipping these entries makes duplicate and delayed append

@@ -105,16 +105,16 @@ void try_decide(bootstrap_actor* self) {
   if (s.decided || self->is_ending()) return;
   auto step = s.poll.next_step(self->group().assignment_or_all_nodes());
   switch (step.what) {
-    case bootstrap_step::action::wait: return;
-    case bootstrap_step::action::confirm:
+    case bootstrap_decision::action::wait: return;
+    case bootstrap_decision::action::confirm:
       s.poll.begin_confirmation(self->node().ports.random->next());
       return send_poll(self);
-    case bootstrap_step::action::recover: return join_existing_group(self);
-    case bootstrap_step::action::create:
+    case bootstrap_decision::action::recover: return join_existing_group(self);
+    case bootstrap_decision::action::create:
       // Creating a group that is known to have data would present its loss as a clean start.
       if (self->group().existing) return;
       [[fallthrough]];
-    case bootstrap_step::action::join:
+    case bootstrap_decision::action::join:
       report_bootstrap(self);
       return finish_bootstrap(self, recovery_kind::member, std::move(step.initial_members));
   }

@@ -8,7 +8,7 @@ namespace understudy::raft {
 
 namespace {
 
-using bootstrap_action = bootstrap_step::action;
+using bootstrap_action = bootstrap_decision::action;
 
 /// Returns true if `node` has been a replica since the first version of the assignment, and no
 /// forced recovery has replaced the members.
@@ -42,7 +42,7 @@ std::vector<node_id> bootstrap_poll::missing_peers(const assignment& assigned) c
   return nodes;
 }
 
-bootstrap_step bootstrap_poll::next_step(const assignment& assigned) const {
+bootstrap_decision bootstrap_poll::next_step(const assignment& assigned) const {
   if (!may_be_initial_member(assigned, local_.node)) return {bootstrap_action::recover};
   if (auto step = decide_by_one_reply(assigned); step.what != bootstrap_action::wait) return step;
 
@@ -53,7 +53,7 @@ bootstrap_step bootstrap_poll::next_step(const assignment& assigned) const {
   return decide_by_all_replies(assigned);
 }
 
-bootstrap_step bootstrap_poll::decide_by_one_reply(const assignment& assigned) const {
+bootstrap_decision bootstrap_poll::decide_by_one_reply(const assignment& assigned) const {
   bool has_voter = false;
   for (const auto& [peer, state] : peer_states_) {
     if (!assigned.involves(peer)) continue;
@@ -68,7 +68,7 @@ bootstrap_step bootstrap_poll::decide_by_one_reply(const assignment& assigned) c
   return {bootstrap_action::recover};
 }
 
-bootstrap_step bootstrap_poll::decide_by_all_replies(const assignment& assigned) const {
+bootstrap_decision bootstrap_poll::decide_by_all_replies(const assignment& assigned) const {
   const auto creators = rules::initial_replicas(assigned);
   if (creators.empty()) return {bootstrap_action::recover};
 

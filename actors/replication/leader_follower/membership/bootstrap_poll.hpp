@@ -33,7 +33,7 @@
 namespace understudy::raft {
 
 /// What a replica with an empty data directory has to do next.
-struct bootstrap_step {
+struct bootstrap_decision {
   enum class action : unsigned char {
     wait,     ///< Some nodes have not replied yet.
     confirm,  ///< All nodes have replied once. Call begin_confirmation(), and poll again.
@@ -59,7 +59,7 @@ class bootstrap_poll {
   /// reply to a previous data directory of this node, or to an abandoned poll.
   void on_reply(node_id peer, std::uint64_t poll_id, recovery_state reported);
 
-  bootstrap_step next_step(const assignment& assigned) const;
+  bootstrap_decision next_step(const assignment& assigned) const;
   /// Returns the peers that have not replied to the current poll.
   std::vector<node_id> missing_peers(const assignment& assigned) const;
 
@@ -70,9 +70,9 @@ class bootstrap_poll {
   };
 
   /// Returns `join` or `recover` if the reply of one peer suffices, and `wait` otherwise.
-  bootstrap_step decide_by_one_reply(const assignment& assigned) const;
+  bootstrap_decision decide_by_one_reply(const assignment& assigned) const;
   /// Returns `create` or `recover`. All peers must have replied.
-  bootstrap_step decide_by_all_replies(const assignment& assigned) const;
+  bootstrap_decision decide_by_all_replies(const assignment& assigned) const;
 
   initial_member local_;
   std::map<node_id, recovery_state> peer_states_;

@@ -7,16 +7,16 @@ namespace understudy::raft::rules {
 
 namespace {
 
-using move_action = raft_move_step::action;
+using move_action = raft_move_decision::action;
 
 /// Returns the next step that makes a voter of each joining node, and of each other replica.
-std::optional<raft_move_step> next_addition(const assignment& target,
-                                            const group_configuration& latest) {
+std::optional<raft_move_decision> next_addition(const assignment& target,
+                                                const group_configuration& latest) {
   auto wanted = target.joining;
   wanted.insert(wanted.end(), target.replicas.begin(), target.replicas.end());
   for (const auto node : wanted) {
-    if (latest.find(node) == nullptr) return raft_move_step{move_action::add_learner, node};
-    if (!latest.is_voter(node)) return raft_move_step{move_action::promote, node};
+    if (latest.find(node) == nullptr) return raft_move_decision{move_action::add_learner, node};
+    if (!latest.is_voter(node)) return raft_move_decision{move_action::promote, node};
   }
   return std::nullopt;
 }
@@ -26,36 +26,37 @@ std::optional<raft_move_step> next_addition(const assignment& target,
 ///    replicas no longer run, so the group may have no quorum once the retiring nodes are gone.
 /// 2. The retiring nodes other than the leader.
 /// 3. The leader, which must hand over first.
-std::optional<raft_move_step> next_removal(const assignment& target,
-                                           const group_configuration& latest, node_id leader) {
+std::optional<raft_move_decision> next_removal(const assignment& target,
+                                               const group_configuration& latest, node_id leader) {
   for (const auto node : latest.nodes())
-    if (node != leader && !target.involves(node)) return raft_move_step{move_action::remove, node};
+    if (node != leader && !target.involves(node))
+      return raft_move_decision{move_action::remove, node};
   for (const auto node : target.retiring)
     if (node != leader && latest.find(node) != nullptr)
-      return raft_move_step{move_action::remove, node};
-  if (is_retiring(target, leader)) return raft_move_step{move_action::hand_over, leader};
+      return raft_move_decision{move_action::remove, node};
+  if (is_retiring(target, leader)) return raft_move_decision{move_action::hand_over, leader};
   return std::nullopt;
 }
 
 /// Returns the next step for a group that has no move, but other members than the view assigns.
-std::optional<raft_move_step> next_correction(const assignment& target,
-                                              const group_configuration& latest) {
+std::optional<raft_move_decision> next_correction(const assignment& target,
+                                                  const group_configuration& latest) {
   if (target.is_moving() || target.version < latest.assignment_version()) return std::nullopt;
   if (const auto step = next_addition(target, latest)) return step;
   for (const auto node : latest.nodes())
-    if (!target.involves(node)) return raft_move_step{move_action::remove, node};
+    if (!target.involves(node)) return raft_move_decision{move_action::remove, node};
   return std::nullopt;
 }
 
 }  // namespace
 
-raft_move_step next_move_step(const assignment& target, const group_configuration& latest,
-                              const raft_move_context& context) {
+raft_move_decision next_move_step(const assignment& target, const group_configuration& latest,
+                                  const raft_move_context& context) {
   // If there is no move, but the members differ from the assignment, correct them.
   if (const auto step = next_correction(target, latest)) return *step;
 
   // Act only in the step of a move that changes the members, and never on an outdated assignment.
-  if (target.step != move_step::switching) return {};
+  if (target.step != move_phase::switching) return {};
   if (target.version < latest.assignment_version()) return {};
 
   // Add before removing, so that the group never has fewer copies than it should.

@@ -32,7 +32,7 @@
 namespace understudy::raft {
 
 /// What a leader has to do next for a move.
-struct raft_move_step {
+struct raft_move_decision {
   enum class action : std::uint8_t {
     none,  ///< The assignment has no move, or is older than the configuration.
     add_learner,
@@ -46,7 +46,7 @@ struct raft_move_step {
   action what = action::none;
   node_id node = {};  ///< The node to add, promote or remove.
 
-  friend bool operator==(const raft_move_step&, const raft_move_step&) = default;
+  friend bool operator==(const raft_move_decision&, const raft_move_decision&) = default;
 };
 
 /// The leader's knowledge besides the assignment and the latest configuration.
@@ -58,8 +58,8 @@ struct raft_move_context {
 namespace rules {
 
 /// Returns the next step from the configuration `latest` toward `target`.
-raft_move_step next_move_step(const assignment& target, const group_configuration& latest,
-                              const raft_move_context& context);
+raft_move_decision next_move_step(const assignment& target, const group_configuration& latest,
+                                  const raft_move_context& context);
 
 /// Returns the move `target` without the replicas whose nodes have left the cluster, so that the
 /// move does not wait for them. A later move takes these nodes out of the assignment.

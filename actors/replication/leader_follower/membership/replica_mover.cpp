@@ -12,7 +12,7 @@ namespace understudy::raft::replica_mover {
 
 namespace {
 
-using step_action = raft_move_step::action;
+using move_action = raft_move_decision::action;
 
 /// The share of the progress that a snapshot accounts for. The log accounts for the rest.
 constexpr std::uint64_t snapshot_share_percent = 90;
@@ -68,13 +68,13 @@ std::string describe_unready(leader_actor* self, const assignment& target,
 }
 
 /// Requests the membership change of `step`. Returns what the move waits for.
-std::string request_change(leader_actor* self, const raft_move_step& step,
+std::string request_change(leader_actor* self, const raft_move_decision& step,
                            conf_change_action action) {
   const auto name = step.node.is_none() ? std::string{} : self->name_of(step.node);
   return self->state.conf_changes.propose({action, name, self->group().is_witness(step.node)});
 }
 
-void promote_if_ready(leader_actor* self, const assignment& target, const raft_move_step& step,
+void promote_if_ready(leader_actor* self, const assignment& target, const raft_move_decision& step,
                       move_report& report) {
   const auto& learner = *self->state.find(step.node);
   report.percent = percent_copied(self, learner);
@@ -107,26 +107,26 @@ void advance(leader_actor* self) {
                      .assignment_version = target->version,
                      .percent = copied_percent};
   switch (step.what) {
-    case step_action::none: return;
-    case step_action::add_learner:
+    case move_action::none: return;
+    case move_action::add_learner:
       // If the node has left the cluster, the move will be cancelled.
       if (!self->node().has_node(step.node)) return;
       report.percent = 0;
       report.detail = request_change(self, step, conf_change_action::add);
       break;
-    case step_action::promote: promote_if_ready(self, *target, step, report); break;
-    case step_action::hand_over:
+    case move_action::promote: promote_if_ready(self, *target, step, report); break;
+    case move_action::hand_over:
       report.detail = "waiting for a replica that can take over the leadership from " +
                       self->node().name + ": reachable and in sync";
       break;
-    case step_action::remove:
+    case move_action::remove:
       report.detail = request_change(self, step, conf_change_action::remove);
       break;
-    case step_action::record_version:
+    case move_action::record_version:
       report.detail = request_change(self, step, conf_change_action::keep);
       break;
-    case step_action::await_commit: report.detail = "committing the new members"; break;
-    case step_action::report_done:
+    case move_action::await_commit: report.detail = "committing the new members"; break;
+    case move_action::report_done:
       report.is_done = true;
       report.percent = 100;
       break;

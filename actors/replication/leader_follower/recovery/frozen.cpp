@@ -77,7 +77,7 @@ void follow_assignment(frozen_actor* self) {
 
   // Either the choice is still open, or this replica was chosen.
   const auto row = self->group().current_assignment();
-  if (row->step == move_step::frozen)
+  if (row->step == move_phase::frozen)
     report_log_end(self, *row);
   else
     become_only_member(self, *row);
@@ -148,7 +148,7 @@ void become_only_member(frozen_actor* self, const assignment& row) {
 bool must_freeze(const group& spec, const replica_store& store) {
   const auto row = spec.current_assignment();
   if (!row) return false;
-  if (row->step == move_step::frozen) return true;
+  if (row->step == move_phase::frozen) return true;
 
   // The chosen replica stays frozen until become_only_member() has given its directory a new id.
   return row->surviving_disk != 0 && row->surviving_disk == store.recovery.disk_id;

@@ -159,7 +159,7 @@ void anti_entropy::record_heartbeat() {
 /// Returns true if nothing has happened for a while, and no replica lacks anything.
 bool anti_entropy::can_quiesce() const {
   if (history_.number() - last_active_heartbeat_ < quiesce_after_heartbeats) return false;
-  if (group_.assignment.step == move_step::switching) return false;
+  if (group_.assignment.step == move_phase::switching) return false;
 
   // Everything that is applied here must be durable.
   const auto& applied = store_.records().applied();
@@ -315,7 +315,7 @@ void anti_entropy::handle_status(message::SyncStatus::Reader status, const sende
 
   // Read quorums and moves count a peer only once its entries are here, so fetch them.
   source.wanted.merge(remote.answer_vector);
-  if (group_.assignment.step == move_step::switching && remote.adoption_vector)
+  if (group_.assignment.step == move_phase::switching && remote.adoption_vector)
     source.wanted.merge(*remote.adoption_vector);
 
   // An answer makes room for a round that was held back.

@@ -85,7 +85,7 @@ std::optional<move_report> move_participant::advance() {
   if (role == replica_role::retiring) return hand_over();
 
   // In the switch, the new replica does the work. If the move adds none, all replicas do.
-  if (nodes.step != move_step::switching) return std::nullopt;
+  if (nodes.step != move_phase::switching) return std::nullopt;
   if (nodes.joining.empty()) return spread_earlier_writes();
   if (nodes.joining.front() == self_.node().id) return merge_with_previous();
   return std::nullopt;
@@ -141,7 +141,7 @@ move_report move_participant::copy_records() {
 bool move_participant::is_switching_in() const {
   const auto& nodes = group_.assignment;
   const auto& log = store_.log();
-  if (nodes.step != move_step::switching || log.is_initialized()) return false;
+  if (nodes.step != move_phase::switching || log.is_initialized()) return false;
   return std::ranges::count(nodes.joining, self_.node().id) > 0 &&
          log.directory_id() == nodes.joining_disk;
 }

@@ -72,16 +72,16 @@ result<std::uint64_t> prepare_download(const log_files& files, const snapshot_id
 
 }  // namespace
 
-rules::chunk_verdict rules::check_chunk(const std::optional<download_progress>& download,
-                                        const snapshot_chunk& chunk) {
-  if (download && download->busy) return chunk_verdict::ignore;
-  if (!download || download->id != chunk.id) return chunk_verdict::start_new;
+rules::chunk_result rules::check_chunk(const std::optional<download_progress>& download,
+                                       const snapshot_chunk& chunk) {
+  if (download && download->busy) return chunk_result::ignore;
+  if (!download || download->id != chunk.id) return chunk_result::start_new;
 
   // The sender may not know the size yet. An empty chunk is a probe.
   const auto size_limit = chunk.total_bytes != 0 ? chunk.total_bytes : download_bytes_max;
   const bool fits = !chunk.bytes.empty() && chunk.offset + chunk.bytes.size() <= size_limit;
   const bool is_next = fits && chunk.offset == download->next_offset();
-  return is_next ? chunk_verdict::accept : chunk_verdict::resend_offset;
+  return is_next ? chunk_result::accept : chunk_result::resend_offset;
 }
 
 rules::snapshot_chunk read_snapshot_chunk(message::SnapshotChunk::Reader chunk) {
@@ -107,12 +107,12 @@ std::string snapshot_download::path() const {
 // -- Receiving
 
 void snapshot_download::handle_chunk(const rules::snapshot_chunk& chunk, node_id sender) {
-  const auto verdict = rules::check_chunk(progress_, chunk);
-  if (verdict == rules::chunk_verdict::ignore || chunk.total_bytes > download_bytes_max) return;
+  const auto checked = rules::check_chunk(progress_, chunk);
+  if (checked == rules::chunk_result::ignore || chunk.total_bytes > download_bytes_max) return;
   sender_ = sender;
   attempt_ = chunk.attempt;
-  if (verdict == rules::chunk_verdict::start_new) return start(chunk);
-  if (verdict == rules::chunk_verdict::accept) return write(chunk);
+  if (checked == rules::chunk_result::start_new) return start(chunk);
+  if (checked == rules::chunk_result::accept) return write(chunk);
 
   // The chunk is a probe or out of order. If it lies ahead, an earlier chunk was lost.
   if (chunk.offset > progress_->next_offset())

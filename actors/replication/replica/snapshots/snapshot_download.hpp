@@ -49,7 +49,7 @@ struct snapshot_chunk {
   std::uint32_t attempt = 0;
 };
 
-enum class chunk_verdict : unsigned char {
+enum class chunk_result : unsigned char {
   start_new,      ///< The chunk belongs to a new snapshot: look for a partial file to resume.
   accept,         ///< The chunk is the next in order: write the chunk.
   resend_offset,  ///< The chunk is empty or out of order: send the expected offset.
@@ -57,8 +57,8 @@ enum class chunk_verdict : unsigned char {
 };
 
 /// Decides how to handle `chunk`, given the download in progress, if any.
-chunk_verdict check_chunk(const std::optional<download_progress>& download,
-                          const snapshot_chunk& chunk);
+chunk_result check_chunk(const std::optional<download_progress>& download,
+                         const snapshot_chunk& chunk);
 
 }  // namespace rules
 

@@ -87,8 +87,8 @@ datagram_keyring::verified_datagram datagram_keyring::verify(std::span<const std
     const auto mac = mac_of(each.keys.receive, bytes, signed_size);
     // Compare in constant time. Only an authentic datagram may move the replay window.
     if (CRYPTO_memcmp(mac.data(), bytes + signed_size, datagram_mac_bytes) != 0) continue;
-    if (!each.record_counter(counter)) return {verdict::replayed};
-    return {verdict::authentic, sender, content};
+    if (!each.record_counter(counter)) return {authenticity::replayed};
+    return {authenticity::authentic, sender, content};
   }
   return {};
 }

@@ -35,9 +35,9 @@ class datagram_keyring {
   /// The number of bytes that sign() appends.
   static constexpr std::size_t trailer_bytes = 32;
 
-  enum class verdict { authentic, replayed, unauthenticated };
+  enum class authenticity { authentic, replayed, unauthenticated };
   struct verified_datagram {
-    datagram_keyring::verdict verdict = verdict::unauthenticated;
+    datagram_keyring::authenticity authenticity = authenticity::unauthenticated;
     node_id sender = {};                      ///< Set only for an authentic datagram.
     std::span<const std::byte> content = {};  ///< The datagram without the trailer.
   };

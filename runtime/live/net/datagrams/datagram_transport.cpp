@@ -139,13 +139,13 @@ void datagram_transport::receive(const bound_socket& bound) {
 std::optional<std::string_view> datagram_transport::deliver(std::size_t local,
                                                             const resolved_address& from,
                                                             std::span<const std::byte> datagram) {
-  using verdict = datagram_keyring::verdict;
+  using authenticity = datagram_keyring::authenticity;
   // Authenticate before decoding, so that a stranger's bytes never reach the parser.
-  const auto verified = keyring_ != nullptr
-                            ? keyring_->verify(datagram)
-                            : datagram_keyring::verified_datagram{verdict::authentic, {}, datagram};
-  if (verified.verdict == verdict::replayed) return "replayed";
-  if (verified.verdict == verdict::unauthenticated) return "unauthenticated";
+  const auto verified = keyring_ != nullptr ? keyring_->verify(datagram)
+                                            : datagram_keyring::verified_datagram{
+                                                  authenticity::authentic, {}, datagram};
+  if (verified.authenticity == authenticity::replayed) return "replayed";
+  if (verified.authenticity == authenticity::unauthenticated) return "unauthenticated";
 
   const auto f = read_datagram(verified.content);
   if (!f) return "malformed";

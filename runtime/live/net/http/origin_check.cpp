@@ -63,8 +63,8 @@ http_response preflight_response(http_headers headers) {
 
 }  // namespace
 
-origin_verdict check_origin(const http_request& request, const node_context* node, bool uses_tls) {
-  origin_verdict verdict;
+origin_decision check_origin(const http_request& request, const node_context* node, bool uses_tls) {
+  origin_decision decision;
 
   // Only a browser sends Origin. A request without the header is never foreign.
   if (const auto header = request.headers.find("Origin"); header != request.headers.end()) {
@@ -73,22 +73,23 @@ origin_verdict check_origin(const http_request& request, const node_context* nod
     const auto scheme_end = origin.find(separator);
     const bool has_accepted_scheme =
         scheme_end != std::string::npos && (!uses_tls || origin.starts_with("https://"));
-    verdict.is_foreign =
+    decision.is_foreign =
         !has_accepted_scheme || !equals_ignoring_case(origin.substr(scheme_end + separator.size()),
                                                       host_header_of(request.headers));
     if (node != nullptr && node->access.settings)
-      verdict.cors =
+      decision.cors =
           cors_headers(request, origin, node->access.settings->current()->parsed.http_origins);
   }
 
   // A foreign page reaches the handler only if the settings allow its origin.
   if (request.method == "OPTIONS")
-    verdict.response = preflight_response(verdict.cors);
-  else if (verdict.is_foreign && verdict.cors.empty())
-    verdict.response = http_error(403,
-                                  "cross-origin requests are rejected, unless they go to a service "
-                                  "from an origin in http_origins of [cluster]");
-  return verdict;
+    decision.response = preflight_response(decision.cors);
+  else if (decision.is_foreign && decision.cors.empty())
+    decision.response =
+        http_error(403,
+                   "cross-origin requests are rejected, unless they go to a service "
+                   "from an origin in http_origins of [cluster]");
+  return decision;
 }
 
 http_response for_browser(http_response response, const http_headers& cors, bool is_watch) {

@@ -14,7 +14,7 @@ namespace understudy {
 struct node_context;
 
 /// What the Origin header means for a request.
-struct origin_verdict {
+struct origin_decision {
   /// The headers that let the page of another origin read the response (CORS; Fetch Standard, 3.2).
   /// Empty unless `http_origins` lists the origin, and the path belongs to the services. The
   /// headers never allow credentials, so such a page cannot use the login of an operator's browser
@@ -29,7 +29,7 @@ struct origin_verdict {
 /// this server in Host. The page is foreign unless the two headers agree. With `uses_tls`, the page
 /// must use TLS too, because anybody on the network can forge a page without TLS. A cleartext port
 /// accepts both schemes, because a proxy may have ended TLS. `node` may be null.
-origin_verdict check_origin(const http_request& request, const node_context* node, bool uses_tls);
+origin_decision check_origin(const http_request& request, const node_context* node, bool uses_tls);
 
 /// Adds the `cors` headers, and forbids caching. A browser's EventSource never reconnects after an
 /// error status, so a watch gets a stream with one `stale` event in place of a response with status

@@ -455,7 +455,7 @@ TEST_F(Verdict, AdvisesARebuildIfEnoughReplicasRemainToCopyFrom) {
 TEST_F(Verdict, IgnoresAnExecutorThatRejectsRequests) {
   kv().replication = replication_pattern::leaderless;
   auto& row = add_fourth_node();
-  row = {.replicas = ids("bcd"), .step = move_step::switching, .joining = ids("d")};
+  row = {.replicas = ids("bcd"), .step = move_phase::switching, .joining = ids("d")};
   report("a", "abcd", replica("proxy", "c"));
   report("b", "abcd", replica("recovering", "c"));
   report("c", "abcd", replica("rejecting", ""));
@@ -510,7 +510,7 @@ TEST_F(Verdict, AdvisesARecoveryIfALeaseWaitsForGrantersThatHaveLeft) {
   view.placements["tickets"] = {
       .protocol = move_protocol::lease,
       .partitions = {
-          {.replicas = ids("abc"), .step = move_step::switching, .previous = ids("axy")}}};
+          {.replicas = ids("abc"), .step = move_phase::switching, .previous = ids("axy")}}};
   for (const auto* node : {"a", "b", "c"})
     report(node, "abc", R"("name":"tickets",)" + replica("passive", ""));
   EXPECT_THAT(verdict(), HasSubstr("run the command recover"));
@@ -545,7 +545,7 @@ TEST_F(Verdict, IsHealthyWhileAReplicaMoves) {
   kv().replication = replication_pattern::leaderless;
   add_fourth_node() = {.version = 7,
                        .replicas = ids("bcd"),
-                       .step = move_step::switching,
+                       .step = move_phase::switching,
                        .joining = ids("d"),
                        .leaving = node_id_of("a"),
                        .retiring = ids("a")};
@@ -640,7 +640,7 @@ TEST_F(ReadinessRules, WaitsForEachReplicaThatMayVote) {
     EXPECT_FALSE(waits("d", each));
   }
   row = {.replicas = ids("bcd"),
-         .step = move_step::switching,
+         .step = move_phase::switching,
          .joining = ids("d"),
          .retiring = ids("a")};
   for (const auto* node : {"a", "d"}) {

@@ -99,7 +99,7 @@ TEST(KeyShares, CountWhatAUserHoldsOnlyOnAPeer) {
   cluster.crowd(follower);
   us::key_claim other_partition;
   other_partition.charge_to(us::memory_account_of(&*cluster.node(follower).context()));
-  other_partition.add(us::request_flow::user_of("eve"), cluster.room_bytes * 9 / 10);
+  other_partition.add(us::request_source::user_of("eve"), cluster.room_bytes * 9 / 10);
   cluster.advance(1s);
   EXPECT_FALSE(cluster.ask("eve", {.idempotency_key = 1}).done());
   EXPECT_TRUE(cluster.ask("ann", {.idempotency_key = 1}).done());
@@ -128,7 +128,7 @@ TEST(KeyShares, IgnoreTheExpiredKeysOfAStalledFollower) {
     cluster.client_at("a").call<flows::Ask>(us::ref<wordy_desk>{"large"}, fill).wait();
   cluster.advance(11min);
   const auto account = us::memory_account_of(&*cluster.node(follower).context());
-  ASSERT_GT(account->keys().usage_of(us::request_flow::user_of("ann")).bytes, 150'000);
+  ASSERT_GT(account->keys().usage_of(us::request_source::user_of("ann")).bytes, 150'000);
   EXPECT_TRUE(cluster.ask("ann", {.idempotency_key = 60}).done());
 }
 

@@ -8,7 +8,7 @@
 namespace understudy::raft::bootstrap_poll_test {
 namespace {
 
-using action = bootstrap_step::action;
+using action = bootstrap_decision::action;
 using replies = std::map<node_id, recovery_state>;
 
 constexpr node_id a{1}, b{2}, c{3}, d{4};

@@ -67,38 +67,38 @@ snapshot_chunk make_chunk(std::uint64_t offset, std::string_view bytes, snapshot
 
 TEST(Chunk, IsAcceptedAtExpectedOffset) {
   const download_progress now{at_ten, 100, 40, false};
-  EXPECT_EQ(check_chunk(now, make_chunk(40, "next")), chunk_verdict::accept);
-  EXPECT_EQ(check_chunk(now, make_chunk(40, std::string(60, 'x'))), chunk_verdict::accept)
+  EXPECT_EQ(check_chunk(now, make_chunk(40, "next")), chunk_result::accept);
+  EXPECT_EQ(check_chunk(now, make_chunk(40, std::string(60, 'x'))), chunk_result::accept)
       << "the last chunk";
 }
 
 TEST(Chunk, AtWrongOffsetIsAnsweredWithExpectedOffset) {
   const download_progress now{at_ten, 100, 40, false};
-  EXPECT_EQ(check_chunk(now, make_chunk(36, "late")), chunk_verdict::resend_offset);
-  EXPECT_EQ(check_chunk(now, make_chunk(44, "early")), chunk_verdict::resend_offset);
-  EXPECT_EQ(check_chunk(now, make_chunk(40, "")), chunk_verdict::resend_offset)
+  EXPECT_EQ(check_chunk(now, make_chunk(36, "late")), chunk_result::resend_offset);
+  EXPECT_EQ(check_chunk(now, make_chunk(44, "early")), chunk_result::resend_offset);
+  EXPECT_EQ(check_chunk(now, make_chunk(40, "")), chunk_result::resend_offset)
       << "an empty chunk queries the offset";
-  EXPECT_EQ(check_chunk(now, make_chunk(40, std::string(61, 'x'))), chunk_verdict::resend_offset)
+  EXPECT_EQ(check_chunk(now, make_chunk(40, std::string(61, 'x'))), chunk_result::resend_offset)
       << "beyond the end of the snapshot";
 }
 
 TEST(Chunk, OfAnotherSnapshotStartsNewDownload) {
   const download_progress now{at_ten, 100, 40, false};
-  EXPECT_EQ(check_chunk(now, make_chunk(40, "x", {{10}, {2}, 78})), chunk_verdict::start_new);
-  EXPECT_EQ(check_chunk(now, make_chunk(40, "x", {{11}, {2}, 77})), chunk_verdict::start_new);
-  EXPECT_EQ(check_chunk(std::nullopt, make_chunk(0, "")), chunk_verdict::start_new);
+  EXPECT_EQ(check_chunk(now, make_chunk(40, "x", {{10}, {2}, 78})), chunk_result::start_new);
+  EXPECT_EQ(check_chunk(now, make_chunk(40, "x", {{11}, {2}, 77})), chunk_result::start_new);
+  EXPECT_EQ(check_chunk(std::nullopt, make_chunk(0, "")), chunk_result::start_new);
 }
 
 TEST(Chunk, IsAcceptedBehindPendingWrites) {
   const download_progress now{at_ten, 100, 40, false, 8};
-  EXPECT_EQ(check_chunk(now, make_chunk(48, "next")), chunk_verdict::accept);
-  EXPECT_EQ(check_chunk(now, make_chunk(40, "twice")), chunk_verdict::resend_offset);
+  EXPECT_EQ(check_chunk(now, make_chunk(48, "next")), chunk_result::accept);
+  EXPECT_EQ(check_chunk(now, make_chunk(40, "twice")), chunk_result::resend_offset);
 }
 
 TEST(Chunk, IsIgnoredWhileTheFileIsOpenedOrInstalled) {
   const download_progress now{at_ten, 100, 40, true};
-  EXPECT_EQ(check_chunk(now, make_chunk(40, "x")), chunk_verdict::ignore);
-  EXPECT_EQ(check_chunk(now, make_chunk(0, "x", {{11}, {2}, 77})), chunk_verdict::ignore);
+  EXPECT_EQ(check_chunk(now, make_chunk(40, "x")), chunk_result::ignore);
+  EXPECT_EQ(check_chunk(now, make_chunk(0, "x", {{11}, {2}, 77})), chunk_result::ignore);
 }
 
 TEST(RecoveryState, SurvivesRoundTrip) {

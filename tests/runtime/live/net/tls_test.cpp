@@ -266,7 +266,7 @@ TEST_F(Tls, AReloadAcceptsAnotherAuthorityOnlyAfterTheAuthorityWasTrusted) {
 }
 
 TEST_F(Tls, ASignedDatagramIsAcceptedOnceAndOnlyByItsReceiver) {
-  using verdict = datagram_keyring::verdict;
+  using authenticity = datagram_keyring::authenticity;
   datagram_keyring at_a{node_id{1}}, at_b{node_id{2}};
   const auto connect = [&] {
     const channel_pair pair{a, b, "b.node.test"};
@@ -279,28 +279,29 @@ TEST_F(Tls, ASignedDatagramIsAcceptedOnceAndOnlyByItsReceiver) {
     return datagram;
   };
   const auto check = [&](const std::vector<char>& datagram) {
-    return at_b.verify(std::as_bytes(std::span{datagram})).verdict;
+    return at_b.verify(std::as_bytes(std::span{datagram})).authenticity;
   };
   const auto before_keys = sign();
   connect();
-  EXPECT_EQ(check(before_keys), verdict::unauthenticated);
+  EXPECT_EQ(check(before_keys), authenticity::unauthenticated);
   std::vector<std::vector<char>> sent(100);
   std::ranges::generate(sent, sign);
   for (std::size_t i = 0; i < sent[0].size(); ++i) {
     auto changed = sent[0];
     changed[i] ^= 1;
-    EXPECT_EQ(check(changed), verdict::unauthenticated) << "byte " << i;
+    EXPECT_EQ(check(changed), authenticity::unauthenticated) << "byte " << i;
   }
-  EXPECT_EQ(at_a.verify(std::as_bytes(std::span{sent[0]})).verdict, verdict::unauthenticated);
+  EXPECT_EQ(at_a.verify(std::as_bytes(std::span{sent[0]})).authenticity,
+            authenticity::unauthenticated);
   for (const std::size_t i : {1u, 0u, 99u, 36u}) {
-    EXPECT_EQ(check(sent[i]), verdict::authentic) << i;
-    EXPECT_EQ(check(sent[i]), verdict::replayed) << i;
+    EXPECT_EQ(check(sent[i]), authenticity::authentic) << i;
+    EXPECT_EQ(check(sent[i]), authenticity::replayed) << i;
   }
-  EXPECT_EQ(check(sent[35]), verdict::replayed) << "the counter lies below the window";
+  EXPECT_EQ(check(sent[35]), authenticity::replayed) << "the counter lies below the window";
   connect();
-  EXPECT_EQ(check(sent[98]), verdict::authentic);
+  EXPECT_EQ(check(sent[98]), authenticity::authentic);
   connect();
-  EXPECT_EQ(check(sent[97]), verdict::unauthenticated);
+  EXPECT_EQ(check(sent[97]), authenticity::unauthenticated);
 }
 
 TEST_F(Tls, TheStoreNamesTheFileThatIsWrong) {

@@ -76,8 +76,6 @@ class gateway final : public node_actor {
   }
 
  private:
-  // -- Handlers
-
   void execute(const execute_batch& batch) {
     if (is_stopping())
       refuse_batch(node(), batch, message::Reason::STOPPING, "the node is shutting down");
@@ -98,8 +96,6 @@ class gateway final : public node_actor {
     else
       early_outcomes_.emplace_back(sequence, std::move(owned));
   }
-
-  // -- Submitting
 
   static capnp::AnyPointer::Reader body_of(const execute_request& request) {
     return request.body->getRoot<capnp::AnyPointer>().asReader();

@@ -55,8 +55,6 @@ class crash_reporter final : public node_actor {
  private:
   crash_ledger& ledger() const { return *node().crashes; }
 
-  // -- Handlers
-
   /// Sends the ledger again when a node appears, because that node may have missed a change.
   void on_node_status(const node_status_changed& change) {
     if (change.state != node_state::alive) return;
@@ -116,8 +114,6 @@ class crash_reporter final : public node_actor {
     for (const auto& each : watchers_) post(caf::actor_cast<caf::actor>(each), task{[] {}});
   }
 
-  // -- Telling the peers
-
   /// Begins to inform all peers anew. The new nonce makes earlier confirmations worthless.
   void start_round() {
     const bool has_crashes = !ledger().pauses()->empty();
@@ -170,8 +166,6 @@ class crash_reporter final : public node_actor {
                                     {{"reason", written.error().text}});
         });
   }
-
-  // -- Telling the operator
 
   /// Returns the widest pause of each parked handler, and the latest among equally wide ones.
   static std::map<std::string, active_pause> widest_pauses(const std::vector<crash_pause>& pauses,

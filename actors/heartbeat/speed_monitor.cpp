@@ -69,8 +69,6 @@ speed_monitor::speed_monitor(const node_context& node)
                                            "Recent mean duration of this node's syncs")),
       tick_due_(node.ports.clock->now()) {}
 
-// -- Heartbeats
-
 /// Returns the part of a round trip that this node's own load can explain: the backlog of its
 /// links, and the delay of its event loop.
 ///
@@ -143,8 +141,6 @@ void speed_monitor::forget(const peer& target) {
   peers_.erase(target.id);
   node_.metrics->remove_gauge(round_trip_metric, {{"node", target.name}});
 }
-
-// -- Conclusions
 
 bool speed_monitor::tick() {
   const auto now = node_.ports.clock->now();

@@ -51,8 +51,6 @@ bool is_impaired_beside(const node_times& node, const node_times& other) {
 
 }  // namespace
 
-// -- The rule
-
 bool is_much_slower(duration time, duration other) {
   return time > much_slower_factor * other + much_slower_margin;
 }
@@ -135,8 +133,6 @@ bool speed_judge::update(hold_down& hold, bool is_slow, bool may_be_slow, time_p
   if (is_slow || (is_held && may_be_slow)) hold.until = now + hold.length;
   return now < hold.until;
 }
-
-// -- Measurements
 
 void link_meter::add(duration round_trip, duration own_delay, std::uint64_t lost) {
   const time_range sample{std::max(round_trip - own_delay, duration{}),

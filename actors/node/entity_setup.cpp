@@ -1,9 +1,4 @@
-// The file has two parts. validate_entities() runs once for a program, and throws for the mistakes
-// that the compiler cannot find. attach_entities() runs for each node. It creates the node's
-// entity_host, and installs observe_commit(), which tells the entity runtime of each commit.
-//
-// - A *receiver* is anything that a message can address: an entity type, an effect or a plain
-//   actor.
+// A *receiver* is anything that a message can address: an entity type, an effect or a plain actor.
 
 #include "actors/node/entity_setup.hpp"
 

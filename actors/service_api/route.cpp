@@ -22,8 +22,6 @@ namespace understudy {
 
 namespace {
 
-// -- Finding the row
-
 /// Returns true if the path of `request` matches `pattern`, and then sets `names`.
 bool matches_path(std::string_view pattern, const http_request& request,
                   std::vector<std::string>& names) {
@@ -92,8 +90,6 @@ http_response no_route_response(const std::vector<route>& routes, const http_req
                                          : fmt::format("no such path; similar paths are {}",
                                                        fmt::join(similar, ", ")));
 }
-
-// -- Checking the input
 
 std::optional<std::uint64_t> parse_decimal(std::string_view text) {
   std::uint64_t number = 0;

@@ -1,10 +1,7 @@
 // A simulated_cluster is a simulation whose nodes run a program, together with the checkers that
-// watch it. The sections of this file follow a test: it constructs the cluster, gets clients,
-// advances the time, and asks about leaders and convergence. A run with faults has two phases, as
-// in TigerBeetle's VOPR. The safety phase plays the faults while the invariants are checked. The
-// liveness phase heals everything, and requires the cluster to recover.
-//
-// Terms:
+// watch it. A run with faults has two phases, as in TigerBeetle's VOPR. The safety phase plays the
+// faults while the invariants are checked. The liveness phase heals everything, and requires the
+// cluster to recover.
 //
 // - The first service is the first one of the application. The test's options configure it, and the
 //   functions that take a partition number refer to it.

@@ -1,10 +1,3 @@
-// The file has three parts:
-// 1. The class outbox_operation executes an OutboxRequest in a partition. These requests come from
-// the
-//    *relay*, the actor that drives a service's background work, and that changes no record itself.
-// 2. Free functions execute and classify the built-in requests, among them Invoke.
-// 3. bind_service() adds these requests to a service.
-//
 // A message from one partition to another takes three requests:
 // 1. FETCH_MESSAGES reads it from the sender's *channel*, a queue with numbered messages.
 // 2. DELIVER runs its handler at the receiver, and advances the receiver's *inbox position*, which

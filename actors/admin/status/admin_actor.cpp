@@ -41,8 +41,6 @@ class admin_actor final : public node_actor {
   }
 
  private:
-  // -- Status
-
   struct local_replica {
     std::string service;
     partition_id partition = {};
@@ -107,8 +105,6 @@ class admin_actor final : public node_actor {
     const auto queries = std::exchange(queries_, {});
     for (const auto& each : queries) each.callback(snapshot);
   }
-
-  // -- Leadership transfers
 
   /// A transfer that the leader has started.
   struct started_transfer {

@@ -161,8 +161,6 @@ class span_exporter final : public node_actor {
   time_point next_log_at_{};
 };
 
-// -- OTLP
-
 void write_attributes(capnp::List<otlp::KeyValue>::Builder out, const span_attributes& all) {
   unsigned next = 0;
   for (const auto& [name, value] : all) {

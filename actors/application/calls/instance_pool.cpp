@@ -15,8 +15,6 @@ instance_pool::instance_pool(const node_context& node, std::string actor,
       suspected_(suspected),
       budget_(node.ports.clock->now()) {}
 
-// -- The states of the instances
-
 void instance_pool::refresh(time_point now) {
   refreshed_at_ = now;
   // Each node of the view may run an instance.
@@ -60,8 +58,6 @@ bool instance_pool::is_unreachable(node_id at) {
   return found != nullptr && found->state == instance_state::unreachable;
 }
 
-// -- Attempts
-
 void instance_pool::add_call(time_point now) {
   budget_.deposit();
   // refresh() usually runs at each tick, but an idle proxy has no ticks. Some changes also cause no
@@ -102,8 +98,6 @@ load_ticket instance_pool::start_attempt(spread_call& call, node_id at, time_poi
 bool instance_pool::has_candidate(const spread_call& call, time_point now) {
   return targets_.choose(now, *node_.ports.random, call.refused_by) != nullptr;
 }
-
-// -- Outcomes
 
 void instance_pool::record_outcome(node_id at, const call_outcome& outcome, answer_source source,
                                    time_point now) {

@@ -61,8 +61,6 @@ class partition_proxy final : public node_actor {
                  [this](const frame& f) { report_dropped(node(), f, "no_actor"); });
   }
 
-  // -- Handlers
-
   void on_request(const frame& request, from_type from) {
     // Forwarding for another node could form a loop between nodes with different views.
     if (from.node != node().id) {
@@ -147,8 +145,6 @@ class partition_proxy final : public node_actor {
     };
     (void)send_frame<message::ServiceStatus>(to.reply_address(), {}, fill, /*words_hint=*/64);
   }
-
-  // -- Helpers
 
   bool is_waiting() const { return !waiting_reason_.empty(); }
 

@@ -1,9 +1,3 @@
-// What all four roles have in common. The file has these parts:
-// 1. Handlers: the periodic tick(), the peers' heartbeats, and the supervisor's messages.
-// 2. Helpers for the roles: priorities, the choice of a successor, and lease requests.
-// 3. Sending heartbeats (fill_heartbeat()) and recording them (record_heartbeat()).
-// 4. What tick() does in every role, and the report of a split brain.
-//
 // Terms:
 // - view() is this node's record of the group (group_tracker.hpp). node().view() is the *cluster
 //   view*, which lists the cluster's nodes.

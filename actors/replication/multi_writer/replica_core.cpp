@@ -1,12 +1,3 @@
-// The sections of this file follow the life of a replica:
-//
-// 1. Opening. The store replays its log on the executor. All else runs in the owning actor.
-// 2. Starting to serve. The owner calls try_start_serving() until it succeeds.
-// 3. Moves, which change the nodes that have a replica of the partition.
-// 4. Heartbeats. tick() drives anti-entropy, snapshots and the checks of the disk.
-// 5. Requests, and then the entries and snapshots of peers. Each ends in notify().
-// 6. Status and shutdown.
-//
 // Terms:
 // - To *bootstrap* is to mark a new directory as initialized.
 // - A replica is *merging* while it combines a peer's snapshot with its own records.

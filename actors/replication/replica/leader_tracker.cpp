@@ -35,8 +35,6 @@ bool needs_leader(const frame& request) {
 
 }  // namespace
 
-// -- Forwarding
-
 void leader_tracker::forward(const frame& request, const sender& client) {
   activate();
   if (is_confirmed_ && !needs_leader(request) && send_to_nearer_follower(request, client)) return;
@@ -111,8 +109,6 @@ std::vector<node_id> leader_tracker::assigned_nodes() const {
   return nodes;
 }
 
-// -- The subscription
-
 void leader_tracker::activate() {
   const bool was_active = is_active();
   last_used_at_ = self_.now();
@@ -184,8 +180,6 @@ void leader_tracker::tick() {
   if (leader_.is_none() || unanswered_since_ || now >= renewal) return ask_all();
   wake_at(renewal);
 }
-
-// -- The leader
 
 void leader_tracker::on_notice(message::LeaderChanged::Reader notice, const sender& from) {
   if (!is_active() || from.node == self_.node().id) return;

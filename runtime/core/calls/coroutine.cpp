@@ -23,8 +23,6 @@ bool is_expected_failure() {
 
 }  // namespace
 
-// -- Awaiting other coroutines
-
 bool coroutine_join::run(coroutine_frame awaiting, std::span<const coroutine_frame> helpers) {
   awaiting_ = awaiting;
   remaining_ = helpers.size() + 1;
@@ -67,8 +65,6 @@ std::coroutine_handle<> coroutine_promise::on_end() noexcept {
   if (auto* const join = join_; join->arrive()) return join->awaiting_.handle;
   return std::noop_coroutine();
 }
-
-// -- Awaiting calls, and keeping results
 
 coroutine_promise::~coroutine_promise() {
   for (auto& each : kept_results_) stack_->release_result(std::move(each.memory), each.bytes);

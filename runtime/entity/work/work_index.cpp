@@ -1,7 +1,7 @@
-// The *commit hook* runs whenever the local replica applies a change. It calls update() for each of
-// the framework's own, *hidden* records, and update() selects what to do by the record's section.
-// continue_scan() feeds the same function from the stored records. The remaining functions answer
-// the queries of the relay, the dispatcher and the status.
+// The commit hook calls update() for each of the framework's own, *hidden* records, and update()
+// selects what to do by the record's section. continue_scan() feeds the same function from the
+// stored records. The remaining functions answer the queries of the relay, the dispatcher and the
+// status.
 //
 // A *channel* is a queue of messages to one partition, with a `head` and a `tail` record. A *kept
 // message* is a copy in this index, which saves the relay a read. A *kept reply* is the stored

@@ -144,8 +144,6 @@ void accept_announced_crash(const node_context& node, const crash_record& crash)
                           }});
 }
 
-// -- Handlers that block other nodes
-
 void crash_ledger::add_relayed_handler(blocking_handler handler, time_point now,
                                        time_point expires_at) {
   const std::lock_guard lock{mutex_};

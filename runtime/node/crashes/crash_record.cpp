@@ -59,8 +59,6 @@ const char* describe_crash_cause(crash_cause cause) {
   return "unknown cause";
 }
 
-// -- Messages
-
 void write_work(message::Work::Builder out, const std::string& handler,
                 const work_subject& subject) {
   out.setHandler(handler.substr(0, crash_label_bytes_max));
@@ -102,8 +100,6 @@ crash_record read_crash(message::Crash::Reader crash, time_point now) {
           .is_resumed = crash.getIsResumed(),
           .release = release_id{crash.getRelease()}};
 }
-
-// -- The file
 
 void crash_entry::set_work(std::string_view label, const work_subject& subject) {
   label.copy(handler.data(), handler.size());

@@ -162,8 +162,6 @@ finding of_outage(finding_code code, const outage_facts& facts) {
   }
 }
 
-// -- The metadata group
-
 finding metadata_no_quorum(const outage_facts& facts) {
   const auto reason =
       fmt::format("{}, so the metadata group has no majority; joins and moves wait{}",

@@ -69,8 +69,6 @@ std::string_view accepted_socket::read(std::size_t bytes_max) {
   return {};
 }
 
-// -- Writing
-
 void accepted_socket::write(std::string_view bytes) {
   if (const auto rest = send_directly(bytes); !rest.empty()) enqueue(std::string{rest}, /*sent=*/0);
 }
@@ -160,8 +158,6 @@ void accepted_socket::hold(std::size_t bytes, bool awaits_login) {
   server_.account(*this);
 }
 
-// -- Closing
-
 void accepted_socket::close(bool lingers) {
   if (is_closed()) return;
   lingers_ = lingers;
@@ -225,8 +221,6 @@ void accepted_socket::discard() {
   queue_.clear();
   unsent_bytes_ = 0;
 }
-
-// -- Timeouts
 
 /// Has the server call count_second() from now on. The first tick may come at any moment, so it
 /// counts as progress, and the client gets at least a full second.

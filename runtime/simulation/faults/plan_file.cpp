@@ -13,8 +13,6 @@ namespace understudy {
 
 namespace {
 
-// -- reading
-
 duration read_duration(const toml_reader& reader, const char* key) {
   const auto text = reader.string(key);
   if (const auto parsed = parse_duration(text)) return *parsed;
@@ -114,8 +112,6 @@ generator_options read_generator(const toml_reader& reader) {
   }
   return generator;
 }
-
-// -- writing
 
 /// Quotes `text` as a TOML basic string, in which control characters must be escaped.
 std::string toml_string(std::string_view text) {

@@ -7,8 +7,7 @@
 // 4. Synced. Normally the write includes the sync. With a sync interval, sync_if_due() follows
 //    later.
 //
-// All member functions run in the actor that owns the log. The file begins with the public
-// operations. The group commit follows, and then the preallocation and removal of segments.
+// All member functions run in the actor that owns the log.
 #include "runtime/storage/log/segmented_log.hpp"
 
 #include "runtime/core/ensure.hpp"

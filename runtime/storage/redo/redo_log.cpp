@@ -1,10 +1,3 @@
-// The file has three sections:
-//
-// 1. Writing. submit() collects the waiting writes of all logs in a *batch*, and write_together()
-//    performs the batch on lane::log.
-// 2. Creating the files, on lane::sync, once sharing would have saved enough syncs.
-// 3. Checkpoints, which empty a file, and the replay, which deletes both.
-//
 // Each of the two files is called a *half*. The phases are:
 // - needs_replay: files may remain from a crash or a failure. flush() replays them.
 // - without_files: each write syncs its own segment, and the syncs that could be saved are counted.

@@ -53,8 +53,6 @@ void bootstrap_state::check_invariants(const replica_store& store) const {
 
 namespace {
 
-// -- Handlers
-
 void try_decide(bootstrap_actor* self);
 void send_poll(bootstrap_actor* self);
 std::string describe_wait(bootstrap_actor* self);
@@ -91,8 +89,6 @@ void poll_members(bootstrap_actor* self) {
   if (self->now() - self->state.last_warning_at > warning_interval) warn_still_waiting(self);
   self->after(duration{self->node().timing.leader_heartbeat}, [self] { poll_members(self); });
 }
-
-// -- The decision
 
 void join_existing_group(bootstrap_actor* self);
 void finish_bootstrap(bootstrap_actor* self, recovery_kind kind,
@@ -165,8 +161,6 @@ void send_poll(bootstrap_actor* self) {
         request.setDiskId(self->state.poll.id());
       });
 }
-
-// -- Telling the operator
 
 /// Returns the reason why the group has not bootstrapped yet. A new group is indistinguishable from
 /// a group that has lost all disks.

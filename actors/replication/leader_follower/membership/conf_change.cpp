@@ -6,9 +6,6 @@
 //    once.
 // 4. on_commit() reports the change, and makes a removed leader step down.
 // 5. erase_removed_followers() later drops a follower that was removed.
-//
-// The *configuration* is the list of members in the log. The *assignment* is the list that the
-// cluster view wants, and a *move* leads from one to the other (move_rules.hpp).
 #include "actors/replication/leader_follower/membership/conf_change.hpp"
 
 #include "actors/replication/leader_follower/leader.hpp"

@@ -143,8 +143,6 @@ idempotent_outcome idempotent_outcome::decode(std::string_view bytes) {
           .reply = bytes.substr(reply_offset)};
 }
 
-// -- The table
-
 client_sessions::client_sessions(std::size_t sessions_max) : sessions_max_(sessions_max) {}
 
 bool client_sessions::contains(session_id session) const {
@@ -187,8 +185,6 @@ void client_sessions::record(session_id session, request_sequence sequence, std:
     clients_.put(session, sequence, std::move(reply), index.value);
   }
 }
-
-// -- Snapshots
 
 void client_sessions::save_clients(std::string& to) const {
   for (const auto& [id, session] : clients_) {

@@ -1,11 +1,3 @@
-// The sections follow the stages of a conflict:
-//
-// 1. Conflicts. track() notes a record as unresolved, and tick() drives all further steps.
-// 2. Scanning. start_scan(), resume_scan() and finish_scan() read the log, a portion at a time.
-// 3. Deciding and journaling. decide_conflicts() names the lost requests, which go to the journal.
-// 4. Files. The *conflict list* holds the resolved vector and the records with the most conflicts.
-//    The *checkpoint* holds the undecided histories.
-//
 // Three version vectors matter. The *stable* vector covers the entries that every replica has. The
 // *resolved* vector covers those whose losses are in the journal. The *compacted* vector covers
 // those that the local log no longer holds. An entry that is compacted before a scan has read it

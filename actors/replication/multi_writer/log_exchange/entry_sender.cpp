@@ -54,8 +54,6 @@ progress_mark entry_sender::progress() const {
   return std::nullopt;
 }
 
-// -- Sending
-
 bool entry_sender::can_receive() const {
   // A peer may seem silent only because a slow handler blocks its event loop, or this one. It must
   // still get the entries, or they might be compacted meanwhile, and it would need a snapshot.
@@ -215,8 +213,6 @@ bool entry_sender::send_frame(stream& flow, const std::vector<log_entry>& candid
   flow.inflight_bytes += bytes;
   return true;
 }
-
-// -- Acknowledgements and retransmission
 
 void entry_sender::on_status(bool is_backlogged) {
   // Release the batches that the peer has stored, and those that can no longer be resent.

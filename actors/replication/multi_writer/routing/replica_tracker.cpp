@@ -23,8 +23,6 @@ replica_tracker::replica_status* replica_tracker::find(node_id node) {
   return const_cast<replica_status*>(std::as_const(*this).find(node));
 }
 
-// -- Selection
-
 /// Returns the replicas on nodes that are alive. A node is left out as soon as the heartbeat
 /// monitor has doubts about it, because a false alarm only makes another replica execute the
 /// requests.
@@ -92,8 +90,6 @@ bool replica_tracker::has_crashed(node_id node) const {
   const auto* replica = find(node);
   return replica != nullptr && replica->crashed;
 }
-
-// -- Updates
 
 void replica_tracker::on_assignment_changed() {
   std::vector<replica_status> next;
@@ -182,8 +178,6 @@ void replica_tracker::send_availability(node_id to, bool is_reply) const {
   (void)self_.send_frame<message::ReplicaAvailability>({to, self_.key()}, {}, fill,
                                                        /*words_hint=*/8);
 }
-
-// -- Subscriptions
 
 void replica_tracker::send_watch(node_id to) {
   if (auto* replica = find(to)) replica->owes_reply = true;

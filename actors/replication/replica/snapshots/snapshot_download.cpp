@@ -104,8 +104,6 @@ std::string snapshot_download::path() const {
   return incoming_path(*files_, progress_->id);
 }
 
-// -- Receiving
-
 void snapshot_download::handle_chunk(const rules::snapshot_chunk& chunk, node_id sender) {
   const auto checked = rules::check_chunk(progress_, chunk);
   if (checked == rules::chunk_result::ignore || chunk.total_bytes > download_bytes_max) return;
@@ -179,8 +177,6 @@ void snapshot_download::on_written(std::uint64_t written_bytes) {
     reply(sender_, progress_->id, written_bytes, reply_kind::written);
 }
 
-// -- Ending
-
 void snapshot_download::decline(const rules::snapshot_chunk& chunk, node_id sender) {
   if (!is_busy()) abandon();
   reply(sender, chunk.id, chunk.total_bytes, reply_kind::finished);
@@ -222,8 +218,6 @@ void snapshot_download::reply(node_id to, const snapshot_id& id, std::uint64_t o
   (void)owner_.node().send(to,
                            make_frame<message::SnapshotReply>(callbacks_.make_header(), fill, 16));
 }
-
-// -- Background work items
 
 void snapshot_download::run_on_lane(std::function<status(const log_files&)> item,
                                     std::function<void()> on_done) {

@@ -7,6 +7,7 @@
 #include "actors/client/gateway.hpp"
 #include "actors/client/subscription.hpp"
 #include "actors/service_api/responses.hpp"
+#include "messages/text.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/config/node_endpoints.hpp"

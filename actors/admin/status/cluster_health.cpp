@@ -56,13 +56,6 @@ service_layout layout_of_service(const service_config& service) {
   return layout;
 }
 
-std::optional<std::size_t> position_of(const std::vector<node_health>& nodes,
-                                       capnp::Text::Reader name) {
-  const auto it = std::ranges::find(nodes, std::string_view{name.cStr()}, &node_health::name);
-  if (it == nodes.end()) return std::nullopt;
-  return static_cast<std::size_t>(it - nodes.begin());
-}
-
 /// Lists the nodes and decides the presence of each.
 std::vector<node_health> assess_nodes(const cluster_layout& layout,
                                       const std::vector<node_observation>& observations) {

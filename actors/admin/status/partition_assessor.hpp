@@ -27,6 +27,13 @@ inline bool is_active_node(const cluster_layout& layout, const std::string& name
                           : std::ranges::count(layout.nodes, name) > 0;
 }
 
+inline std::optional<std::size_t> position_of(const std::vector<node_health>& nodes,
+                                              capnp::Text::Reader name) {
+  const auto it = std::ranges::find(nodes, std::string_view{name.cStr()}, &node_health::name);
+  if (it == nodes.end()) return std::nullopt;
+  return static_cast<std::size_t>(it - nodes.begin());
+}
+
 /// The ids of the nodes, and the links that fail.
 class node_links {
  public:

@@ -2,6 +2,7 @@
 /// Fires the timers and procedures of one partition.
 
 #include "actors/application/entity/relay_pacer.hpp"
+#include "runtime/entity/dispatcher.hpp"
 #include "runtime/node/crashes/parking.hpp"
 
 #include <cstdlib>

@@ -483,7 +483,7 @@ void actor_host::stop_object() {
 /// Returns what a crash in `part`, which is stop() or the destructor, counts against. Each has its
 /// own name, because its bug is no reason to end the instances that run on the other nodes. In the
 /// actor of a connection, all code belongs to the client.
-running_work actor_host::work_of_ending(const char* function) const {
+running_work actor_host::work_of_ending(const char* part) const {
   if (own_work_.subject.has_key()) return own_work_;
   return running_work::without_key(
       intern_handler_label(std::string{part} + " of actor " + receiver_.name));

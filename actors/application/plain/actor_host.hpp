@@ -95,7 +95,7 @@ class actor_host : public node_actor, public answering_actor {
   virtual void report_cut_off(const char* function);
 
   void intercept(kj::FunctionParam<void()> handle_message) final;
-  running_work work_of_ending(const char* function) const;
+  running_work work_of_ending(const char* part) const;
   void on_exit_request(caf::exit_msg& exit);
   void admit(const std::shared_ptr<actor_request>& request);
   void handle_request(const std::shared_ptr<actor_request>& request);

@@ -62,7 +62,7 @@ class backpressure {
   std::uint32_t loaded_partitions_ = 0;
   bool waiting_for_load_ = false;
   std::vector<client_id> throttled_;
-  timer poll_timer_;
+  understudy::timer poll_timer_;
 };
 
 }  // namespace kv

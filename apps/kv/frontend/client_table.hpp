@@ -137,7 +137,7 @@ class client_table {
   std::unordered_map<client_id, std::unique_ptr<redis_client>> clients_;
   std::vector<client_id> ready_;
   std::vector<client_id> dirty_;
-  timer iteration_timer_;
+  understudy::timer iteration_timer_;
   bool pauses_ = false;
 };
 

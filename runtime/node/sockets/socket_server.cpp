@@ -199,7 +199,8 @@ void socket_server::watch(const accepted_socket& socket) {
 /// Schedules the next check of the stalled sockets and of the budget. The ticks stop while no
 /// socket is watched or has a buffer.
 void socket_server::schedule_tick() {
-  tick_timer_.start_unless_running(*this, std::chrono::seconds{1}, [this] {
+  if (tick_timer_.is_running()) return;
+  after(std::chrono::seconds{1}, tick_timer_.arm([this] {
     // Only the sockets that still wait for their client stay watched.
     for (const auto id : std::exchange(watched_, {})) {
       const auto socket = sockets_.at(id);
@@ -208,7 +209,7 @@ void socket_server::schedule_tick() {
     }
     enforce_memory_budget();  // The account may have shrunk.
     if (!watched_.empty() || buffer_bytes() > 0) schedule_tick();
-  });
+  }));
 }
 
 /// Runs `work` in the owner after `delay`, unless the server has been destroyed by then.

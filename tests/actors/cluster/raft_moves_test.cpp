@@ -24,7 +24,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using namespace raft;
-using action = raft_move_step::action;
+using action = raft_move_decision::action;
 using names = std::vector<std::string>;
 
 node_id id(char name) {
@@ -59,26 +59,28 @@ assignment cancelled(const assignment& moving) {
   return *metadata::cancel_move(move_protocol::consensus, moving, moving.version + 1);
 }
 
-raft_move_step next_step(const assignment& target, const raft::group_configuration& latest,
-                         char leader = 'b', log_index commit = {10}) {
+raft_move_decision next_step(const assignment& target, const raft::group_configuration& latest,
+                             char leader = 'b', log_index commit = {10}) {
   return raft::rules::next_move_step(target, latest, {id(leader), commit});
 }
 
 TEST(RaftMoveRules, PromoteBeforeTheyRemove) {
-  EXPECT_EQ(next_step(a_to_d(), config(0, "abc")), (raft_move_step{action::add_learner, id('d')}));
-  EXPECT_EQ(next_step(a_to_d(), config(5, "abc", "d")), (raft_move_step{action::promote, id('d')}));
-  EXPECT_EQ(next_step(a_to_d(), config(5, "abcd")), (raft_move_step{action::remove, id('a')}));
+  EXPECT_EQ(next_step(a_to_d(), config(0, "abc")),
+            (raft_move_decision{action::add_learner, id('d')}));
+  EXPECT_EQ(next_step(a_to_d(), config(5, "abc", "d")),
+            (raft_move_decision{action::promote, id('d')}));
+  EXPECT_EQ(next_step(a_to_d(), config(5, "abcd")), (raft_move_decision{action::remove, id('a')}));
   EXPECT_EQ(next_step(a_to_d(), config(5, "abcd"), 'a').what, action::hand_over);
 }
 
 TEST(RaftMoveRules, RemoveAnUnassignedMemberBeforeARetiringOne) {
-  EXPECT_EQ(next_step(a_to_d(), config(5, "abcde")), (raft_move_step{action::remove, id('e')}));
+  EXPECT_EQ(next_step(a_to_d(), config(5, "abcde")), (raft_move_decision{action::remove, id('e')}));
 }
 
 TEST(RaftMoveRules, RepeatAFinishedMoveThatADiskRollbackHasUndone) {
   const assignment done{.version = 6, .replicas = ids("bcd")};
-  EXPECT_EQ(next_step(done, config(0, "abc")), (raft_move_step{action::add_learner, id('d')}));
-  EXPECT_EQ(next_step(done, config(6, "abcd")), (raft_move_step{action::remove, id('a')}));
+  EXPECT_EQ(next_step(done, config(0, "abc")), (raft_move_decision{action::add_learner, id('d')}));
+  EXPECT_EQ(next_step(done, config(6, "abcd")), (raft_move_decision{action::remove, id('a')}));
   EXPECT_EQ(next_step(done, config(6, "bcd")).what, action::none);
 }
 
@@ -109,13 +111,13 @@ TEST(RaftMoveRules, RecordTheVersionOfACancellationThatChangesNoMember) {
   const auto back = cancelled(a_to_d());
   EXPECT_EQ(next_step(back, config(0, "abc")).what, action::record_version);
   EXPECT_EQ(next_step(back, config(6, "abc")).what, action::report_done);
-  EXPECT_EQ(next_step(back, config(5, "abc", "d")), (raft_move_step{action::remove, id('d')}));
-  EXPECT_EQ(next_step(back, config(5, "bcd")), (raft_move_step{action::add_learner, id('a')}));
+  EXPECT_EQ(next_step(back, config(5, "abc", "d")), (raft_move_decision{action::remove, id('d')}));
+  EXPECT_EQ(next_step(back, config(5, "bcd")), (raft_move_decision{action::add_learner, id('a')}));
 }
 
 TEST(RaftMoveRules, ResumeTheMoveWhenTheCancellationIsCancelled) {
   auto again = cancelled(cancelled(a_to_d()));
-  EXPECT_EQ(next_step(again, config(6, "bcd", "a")), (raft_move_step{action::remove, id('a')}));
+  EXPECT_EQ(next_step(again, config(6, "bcd", "a")), (raft_move_decision{action::remove, id('a')}));
   again.version = 5;
   EXPECT_EQ(again, a_to_d());
 }

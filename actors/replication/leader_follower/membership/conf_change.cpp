@@ -47,7 +47,7 @@ conf_change_context make_conf_change_context(leader_actor* self,
 /// since then. Without an available majority of the new voters, the group might never commit again.
 bool needs_confirmation(leader_actor* self, const conf_change_request& request,
                         const conf_change_decision& decision) {
-  if (decision.action != conf_change_action::propose || request.round > 0) return false;
+  if (decision.outcome != conf_change_outcome::propose || request.round > 0) return false;
   return group_configuration{{}, decision.new_members}.voter_count() !=
          self->configuration().voter_count();
 }
@@ -67,24 +67,24 @@ conf_changer::conf_changer(leader_actor* self) : self_(self) {
 
 std::string conf_changer::propose(conf_change_spec change) {
   const auto decision = process({std::move(change), assignment_version_of(self_)});
-  return decision.action == conf_change_action::propose ? "changing the members" : decision.text;
+  return decision.outcome == conf_change_outcome::propose ? "changing the members" : decision.text;
 }
 
 /// Decides whether the leader can propose the requested membership change. If `request.round` is
 /// set, only followers that have acknowledged the heartbeat with that number count as reachable.
 conf_change_decision conf_changer::evaluate(const conf_change_request& request) const {
   if (request.assignment_version != assignment_version_of(self_))
-    return {conf_change_action::rejected, "the assignment has changed", {}};
+    return {conf_change_outcome::rejected, "the assignment has changed", {}};
   if (self_->state.transfer.is_active())
-    return {conf_change_action::retry_later, "a leadership transfer is in progress", {}};
+    return {conf_change_outcome::retry_later, "a leadership transfer is in progress", {}};
   if (pending_ && request.round == 0)
-    return {conf_change_action::retry_later, "another membership change is in progress", {}};
+    return {conf_change_outcome::retry_later, "another membership change is in progress", {}};
 
   // Only a move can relieve a full disk, so a change may use the space that is left for deletes.
   constexpr std::uint64_t entry_bytes_max = 4096;
   if (!self_->log().has_room(entry_bytes_max))
     return {
-        conf_change_action::rejected, "no space left on the leader's disk, free some space", {}};
+        conf_change_outcome::rejected, "no space left on the leader's disk, free some space", {}};
   return rules::check_conf_change(self_->configuration(), request.change,
                                   make_conf_change_context(self_, request));
 }
@@ -106,7 +106,7 @@ conf_change_decision conf_changer::process(conf_change_request request) {
 
   // Append the new configuration. The open batch of client requests has reserved the next log
   // index, so it goes first.
-  if (decision.action == conf_change_action::propose) {
+  if (decision.outcome == conf_change_outcome::propose) {
     s.pipeline.propose_batch();
     entry_content content;
     content.members = decision.new_members;
@@ -129,7 +129,7 @@ void conf_changer::resume() {
   // A move continues as soon as a majority of the new voters has confirmed, and does not wait for a
   // voter that is down. While one of three voters is being replaced, the group has four voters and
   // needs three of them, so that phase should be short.
-  const bool is_possible = evaluate(*pending_).action == conf_change_action::propose;
+  const bool is_possible = evaluate(*pending_).outcome == conf_change_outcome::propose;
   const bool is_settled = is_possible ||
                           std::ranges::all_of(self_->state.followers, has_confirmed) ||
                           self_->now() >= pending_->deadline;

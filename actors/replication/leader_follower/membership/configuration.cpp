@@ -259,17 +259,17 @@ bool has_live_majority(const group_configuration& proposed, const conf_change_co
 }
 
 conf_change_decision reject(std::string text) {
-  return {conf_change_action::rejected, std::move(text), {}};
+  return {conf_change_outcome::rejected, std::move(text), {}};
 }
 
 /// Returns the decision to propose the configuration of `members`.
 conf_change_decision propose_members(std::vector<group_member> members) {
-  return {conf_change_action::propose, {}, std::move(members)};
+  return {conf_change_outcome::propose, {}, std::move(members)};
 }
 
 /// Returns the decision that the change is valid, but cannot begin yet.
 conf_change_decision postpone_change(std::string text) {
-  return {conf_change_action::retry_later, std::move(text), {}};
+  return {conf_change_outcome::retry_later, std::move(text), {}};
 }
 
 /// Returns true if every majority includes a voter that stores records. Otherwise witnesses alone
@@ -371,7 +371,7 @@ conf_change_decision check_conf_change(const group_configuration& current,
                                        const conf_change_spec& change,
                                        const conf_change_context& context) {
   auto decision = check_action(current, change, context);
-  if (decision.action != conf_change_action::propose) return decision;
+  if (decision.outcome != conf_change_outcome::propose) return decision;
 
   // An earlier leader may have begun a change that this leader has never seen. A commit in this
   // epoch rules out that such a change is committed later.

@@ -145,14 +145,14 @@ struct conf_change_context {
   std::vector<follower_status> followers;
 };
 
-enum class conf_change_action : std::uint8_t {
+enum class conf_change_outcome : std::uint8_t {
   propose,      ///< The leader should append a configuration entry with `new_members`.
   retry_later,  ///< The change is not possible yet, and the leader tries again.
   rejected,
 };
 
 struct conf_change_decision {
-  conf_change_action action;
+  conf_change_outcome outcome;
   std::string text;  ///< Why the change is not proposed.
   std::vector<group_member> new_members;
 };

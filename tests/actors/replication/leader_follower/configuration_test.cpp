@@ -121,12 +121,12 @@ TEST(ConfChange, WitnessRemainsWitnessAfterPromotion) {
   auto now = abc();
   const auto added =
       check_conf_change(now, {conf_change_action::add, "d", true}, healthy_context());
-  ASSERT_EQ(added.action, conf_change_action::propose) << added.text;
+  ASSERT_EQ(added.outcome, conf_change_outcome::propose) << added.text;
   now = {{5}, added.new_members};
   EXPECT_EQ(now.find(node_id_of("d"))->kind, member_kind::witness_learner);
   const auto promoted =
       check_conf_change(now, {conf_change_action::promote, "d"}, healthy_context());
-  ASSERT_EQ(promoted.action, conf_change_action::propose) << promoted.text;
+  ASSERT_EQ(promoted.outcome, conf_change_outcome::propose) << promoted.text;
   now = {{6}, promoted.new_members};
   EXPECT_EQ(now.find(node_id_of("d"))->kind, member_kind::witness);
   EXPECT_EQ(now.voter_count(), 4u);
@@ -141,25 +141,25 @@ TEST(ConfChange, EveryMajorityMustIncludeFullReplica) {
   const group_configuration one_each{{1},
                                      {voter("a"), w, of_kind("x", member_kind::witness_learner)}};
   const auto promoted = check_conf_change(one_each, {conf_change_action::promote, "x"}, now);
-  EXPECT_EQ(promoted.action, conf_change_action::rejected);
+  EXPECT_EQ(promoted.outcome, conf_change_outcome::rejected);
   EXPECT_TRUE(contains(promoted.text, "configuration a; witness w, x, a majority"))
       << promoted.text;
   const group_configuration two_each{
       {1}, {voter("a"), voter("b"), w, of_kind("x", member_kind::witness)}};
-  EXPECT_EQ(check_conf_change(two_each, {conf_change_action::remove, "b"}, now).action,
-            conf_change_action::rejected);
-  EXPECT_EQ(check_conf_change(two_each, {conf_change_action::remove, "w"}, now).action,
-            conf_change_action::propose);
+  EXPECT_EQ(check_conf_change(two_each, {conf_change_action::remove, "b"}, now).outcome,
+            conf_change_outcome::rejected);
+  EXPECT_EQ(check_conf_change(two_each, {conf_change_action::remove, "w"}, now).outcome,
+            conf_change_outcome::propose);
   const group_configuration last_pair{{1}, {voter("a"), voter("b"), w}};
-  EXPECT_EQ(check_conf_change(last_pair, {conf_change_action::remove, "b"}, now).action,
-            conf_change_action::propose);
+  EXPECT_EQ(check_conf_change(last_pair, {conf_change_action::remove, "b"}, now).outcome,
+            conf_change_outcome::propose);
 }
 
 TEST(ConfChange, WitnessCannotBeLastVoter) {
   const group_configuration now{{1}, {voter("b"), of_kind("w", member_kind::witness)}};
   const auto decision =
       check_conf_change(now, {conf_change_action::remove, "b"}, healthy_context());
-  EXPECT_EQ(decision.action, conf_change_action::rejected);
+  EXPECT_EQ(decision.outcome, conf_change_outcome::rejected);
   EXPECT_TRUE(contains(decision.text, "last voter")) << decision.text;
 }
 
@@ -250,7 +250,7 @@ TEST(ConfigurationHistory, LearnerNeverCampaigns) {
 
 TEST(ConfChange, AddsNodeAsLearner) {
   const auto decision = check_conf_change(abc(), {conf_change_action::add, "d"}, healthy_context());
-  EXPECT_EQ(decision.action, conf_change_action::propose);
+  EXPECT_EQ(decision.outcome, conf_change_outcome::propose);
   const group_configuration next{{10}, decision.new_members};
   EXPECT_EQ(next.voter_count(), 3u);
   ASSERT_NE(next.find(node_id_of("d")), nullptr);
@@ -261,71 +261,74 @@ TEST(ConfChange, AddsNodeAsLearner) {
 TEST(ConfChange, WaitsForCommitInLeadersOwnEpoch) {
   auto now = healthy_context();
   now.own_epoch_committed = false;
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "d"}, now).action,
-            conf_change_action::retry_later);
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "b"}, now).action,
-            conf_change_action::retry_later);
+  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::add, "d"}, now).outcome,
+            conf_change_outcome::retry_later);
+  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "b"}, now).outcome,
+            conf_change_outcome::retry_later);
 }
 
 TEST(ConfChange, WaitsForPreviousChangeToCommit) {
   auto now = healthy_context();
   now.commit = {3};
-  EXPECT_EQ(check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d"}, now).action,
-            conf_change_action::retry_later);
+  EXPECT_EQ(
+      check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d"}, now).outcome,
+      conf_change_outcome::retry_later);
   now.commit = {4};
-  EXPECT_EQ(check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d"}, now).action,
-            conf_change_action::propose);
+  EXPECT_EQ(
+      check_conf_change(abc_and_learner_d(4), {conf_change_action::promote, "d"}, now).outcome,
+      conf_change_outcome::propose);
 }
 
 TEST(ConfChange, PromotesOnlyCaughtUpLearner) {
   auto now = healthy_context();
   const conf_change_spec promote{conf_change_action::promote, "d"};
-  EXPECT_EQ(check_conf_change(abc(), promote, now).action, conf_change_action::rejected)
+  EXPECT_EQ(check_conf_change(abc(), promote, now).outcome, conf_change_outcome::rejected)
       << "d is not a member";
   status_of(now, "d").lag = 1500ms;
   auto decision = check_conf_change(abc_and_learner_d(), promote, now);
-  EXPECT_EQ(decision.action, conf_change_action::rejected);
+  EXPECT_EQ(decision.outcome, conf_change_outcome::rejected);
   EXPECT_TRUE(contains(decision.text, "1500 ms")) << decision.text;
   status_of(now, "d").lag = 1s;
   decision = check_conf_change(abc_and_learner_d(), promote, now);
-  EXPECT_EQ(decision.action, conf_change_action::propose);
+  EXPECT_EQ(decision.outcome, conf_change_outcome::propose);
   EXPECT_EQ((group_configuration{{10}, decision.new_members}.voter_count()), 4u);
   status_of(now, "d").recovering = true;
-  EXPECT_EQ(check_conf_change(abc_and_learner_d(), promote, now).action,
-            conf_change_action::rejected);
+  EXPECT_EQ(check_conf_change(abc_and_learner_d(), promote, now).outcome,
+            conf_change_outcome::rejected);
   status_of(now, "d").recovering = false;
   status_of(now, "d").reachable = false;
-  EXPECT_EQ(check_conf_change(abc_and_learner_d(), promote, now).action,
-            conf_change_action::rejected);
+  EXPECT_EQ(check_conf_change(abc_and_learner_d(), promote, now).outcome,
+            conf_change_outcome::rejected);
 }
 
 TEST(ConfChange, RemovesFailedMemberButKeepsLiveMajority) {
   auto now = healthy_context();
   status_of(now, "c").reachable = false;
   auto decision = check_conf_change(abc(), {conf_change_action::remove, "c"}, now);
-  EXPECT_EQ(decision.action, conf_change_action::propose);
+  EXPECT_EQ(decision.outcome, conf_change_outcome::propose);
   EXPECT_EQ((group_configuration{{10}, decision.new_members}.voter_count()), 2u);
   decision = check_conf_change(abc(), {conf_change_action::remove, "b"}, now);
-  EXPECT_EQ(decision.action, conf_change_action::rejected) << "only a of {a, c} would be reachable";
-  EXPECT_EQ(check_conf_change(abc_and_learner_d(), {conf_change_action::remove, "d"}, now).action,
-            conf_change_action::propose)
+  EXPECT_EQ(decision.outcome, conf_change_outcome::rejected)
+      << "only a of {a, c} would be reachable";
+  EXPECT_EQ(check_conf_change(abc_and_learner_d(), {conf_change_action::remove, "d"}, now).outcome,
+            conf_change_outcome::propose)
       << "removing a learner never affects the quorum";
 }
 
 TEST(ConfChange, LeaderTransfersLeadershipBeforeOwnRemoval) {
-  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "a"}, healthy_context()).action,
-            conf_change_action::rejected);
+  EXPECT_EQ(check_conf_change(abc(), {conf_change_action::remove, "a"}, healthy_context()).outcome,
+            conf_change_outcome::rejected);
   const group_configuration alone{{4}, {voter("a"), learner("d")}};
-  EXPECT_EQ(check_conf_change(alone, {conf_change_action::remove, "a"}, healthy_context()).action,
-            conf_change_action::rejected);
+  EXPECT_EQ(check_conf_change(alone, {conf_change_action::remove, "a"}, healthy_context()).outcome,
+            conf_change_outcome::rejected);
 }
 
 TEST(ConfChange, LimitsTheNumberOfMembers) {
   std::vector<group_member> many;
   for (std::size_t i = 0; i < members_max; ++i) many.push_back(voter("n" + std::to_string(i)));
   EXPECT_EQ(
-      check_conf_change({{1}, many}, {conf_change_action::add, "d"}, healthy_context()).action,
-      conf_change_action::rejected);
+      check_conf_change({{1}, many}, {conf_change_action::add, "d"}, healthy_context()).outcome,
+      conf_change_outcome::rejected);
 }
 
 }  // namespace

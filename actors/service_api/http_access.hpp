@@ -54,10 +54,6 @@ class http_access {
   }
   /// Returns the name of the user, or an empty string for an anonymous client.
   const std::string& user_name() const { return client_.user; }
-  /// Returns the name under which the client takes turns with others. No user has a space in it.
-  std::string share_name() const {
-    return is_program_ && is_impersonating_ ? "end user " + caller_.name : client_.user;
-  }
   /// Returns the id of the end user, or else of the user, or else of the client's address.
   sender_id sender() const {
     if (is_impersonating_) return sender_id_of(caller_.name, peer_);

@@ -72,7 +72,8 @@ http_connection_table::handle http_connection_table::add(std::function<void()> c
   const std::lock_guard lock{mutex_};
   const auto added = entries_[idle].insert(entries_[idle].end(), {std::move(closer)});
   move(added, idle);
-  if (has_used_grace) {
+  // Such a connection is the next victim, unless an older one is available.
+  if (has_used_grace && entries_[idle].front().since > added->since - grace_) {
     added->since = {};
     entries_[idle].splice(entries_[idle].begin(), entries_[idle], added);
   }

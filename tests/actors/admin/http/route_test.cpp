@@ -113,18 +113,6 @@ TEST_F(Routes, AtTheApplicationsPortKnowNoOperator) {
   EXPECT_EQ((http_access{without_users, request}.rights()->role), user_role::write);
 }
 
-TEST_F(Routes, LetEachEndUserTakeTurnsByItself) {
-  const auto share_of_client = [this](std::optional<principal> end_user) {
-    const http_request request{.method = "GET", .path = "/", .body = "", .end_user = end_user};
-    http_access access{*node, request};
-    EXPECT_FALSE(access.identify_caller(request));
-    return access.share_name();
-  };
-  const std::set names{share_of_client({}), share_of_client(principal{"ann"}),
-                       share_of_client(principal{"eve"}), std::string{"ann"}};
-  EXPECT_EQ(names.size(), 4u);
-}
-
 /// The server identifies the clients itself. Each handler responds with "USER/CALLER".
 struct RoutesWithHook : Routes, testing::WithParamInterface<bool> {
   static bool has_users() { return GetParam(); }

@@ -96,5 +96,15 @@ TEST(AnonymousAccess, NeedsAnExplicitSettingBeyondLoopback) {
     EXPECT_EQ(error_of(keys, "0.0.0.0"), "accepted");
 }
 
+TEST(UserTable, EndsALoginWhoseSecretIsRetired) {
+  const auto old_secret = generate_secret(), new_secret = generate_secret();
+  user_table before, after;
+  ASSERT_TRUE(before.add({"ann", user_role::read, {}, {hash_secret(old_secret)}}));
+  ASSERT_TRUE(after.add({"ann", user_role::read, {}, {hash_secret(new_secret)}}));
+  const auto client = before.log_in("ann", old_secret).value();
+  EXPECT_NE(before.find(client), nullptr);
+  EXPECT_EQ(after.find(client), nullptr);
+}
+
 }  // namespace
 }  // namespace understudy

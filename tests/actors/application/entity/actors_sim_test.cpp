@@ -1,6 +1,9 @@
 // Tests watches, plain actors, calls from singletons, and the test harness for one entity or actor.
 #include <understudy/alone.hpp>
 
+#include "actors/client/subscription.hpp"
+#include "runtime/caf/post.hpp"
+#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/node/context.hpp"
 #include "tests/actors/application/entity/courier_cluster.hpp"
 
@@ -105,6 +108,51 @@ TEST(Watch, SkipsStatesForManyWatchersButEndsAtTheNewest) {
     EXPECT_TRUE(std::ranges::is_sorted(each.seen));
     EXPECT_EQ(each.seen.back(), 50);
   }
+}
+
+TEST(Watch, NeverStartsWithAReadFromBeforeAnAcknowledgedWrite) {
+  courier_cluster cluster{{.witnesses = 1}};
+  const auto leader = cluster.leader();
+  const auto witness = cluster.nodes().back();
+  add_one(cluster, witness).wait();
+
+  // The result of the first watcher's read is on its way while the second watch starts.
+  cluster.network().clog(leader, witness, 200ms);
+  watch_log first{cluster.client_at(witness)};
+  cluster.advance(50ms);
+  ASSERT_TRUE(add_one(cluster, leader).wait().done());
+  watch_log second{cluster.client_at(witness)};
+  cluster.advance(2s);
+  EXPECT_THAT(first.seen, ElementsAre(1, 2));
+  EXPECT_THAT(second.seen, ElementsAre(2));
+}
+
+/// Counts the values that it takes, and takes none unless it `is_ready`.
+struct slow_watcher : us::subscription {
+  bool offer(const std::shared_ptr<const us::watched_value>&) override {
+    taken += is_ready ? 1 : 0;
+    return is_ready;
+  }
+  bool is_closed() const override { return false; }
+
+  bool is_ready = false;
+  int taken = 0;
+};
+
+TEST(Watch, GivesASlowWatcherTheLastStateOnceItIsReady) {
+  courier_cluster cluster;
+  auto& node = cluster.node(cluster.leader());
+  const auto tell_hub = [&](auto message) {
+    node.call([&] { us::post(node.context()->registry->find(us::watch_hub_key()), message); });
+    cluster.advance(50ms);  // Less than the period in which the hub repeats a read anyway.
+  };
+  const auto watcher = std::make_shared<slow_watcher>();
+  add_one(cluster, "a").wait();
+  tell_hub(us::start_watch{"courier", us::entities::make_invoke({"sink", "k"}), watcher});
+  watcher->is_ready = true;
+  EXPECT_EQ(watcher->taken, 0);
+  tell_hub(us::resume_watch{watcher});
+  EXPECT_EQ(watcher->taken, 1);
 }
 
 // -- Plain actors

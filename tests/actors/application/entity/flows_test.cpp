@@ -501,6 +501,32 @@ TEST_F(Steps, WaitForTheirTimerAndCancelItWhenTheyEnd) {
   }
 }
 
+/// Has one step, whose effect a Release replaces by another.
+struct replaced_work : us::steps<replaced_work, Notes> {
+  using requests = us::list<Start, Release>;
+  static auto plan() { return std::array{step{"work", &replaced_work::work}}; }
+
+  void on(Start::Reader) { start_steps(); }
+  void work() { send<Work>(us::ref<outside>{}); }
+  void on(Release::Reader) {
+    send<Undo>(us::ref<outside>{});
+    next();
+  }
+  void finished(const us::ending& end) { edit().setText(end.done() ? "done" : end.reason); }
+};
+
+TEST_F(Steps, IgnoreTheAnswerOfASendThatTheyHaveCancelled) {
+  us::alone<replaced_work> it{"k"};
+  const auto system = it.probe(us::ref<outside>{});
+  it.call<Start>();
+  it.call<Release>();
+  it.advance(1s);
+  EXPECT_EQ(it.read().getText(), "");
+  system.expect<Work>();
+  system.expect<Undo>().reply();
+  EXPECT_EQ(it.read().getText(), "done");
+}
+
 TEST_F(Steps, WaitForAnOperatorIfTheirTimerIsADeadLetter) {
   call<Start>({"saga", "k"});
   finish_effect(names(section::effect).at(0));

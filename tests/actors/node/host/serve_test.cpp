@@ -416,6 +416,21 @@ TEST(Serve, LimitsStreamsWithoutLockingOutCallsOrOtherUsers) {
   EXPECT_TRUE(node->serve(get("till/k", event_stream)).wait().is_stream);
 }
 
+TEST(Serve, EndsAWatchWhenItsLoginExpires) {
+  served_node node{false, "", patient};
+  // A slow machine needs a longer time to start the watch.
+  for (auto lifetime = 250ms;; lifetime *= 2) {
+    const us::principal ann{.name = "ann",
+                            .expires_at = std::chrono::system_clock::now() + lifetime};
+    const auto watch = node->serve(get("till/k", event_stream), ann);
+    if (!watch.wait().is_stream) continue;
+    while (!watch.read_events().empty())
+      ASSERT_LT(std::chrono::system_clock::now(), *ann.expires_at + 60s);
+    EXPECT_GE(std::chrono::system_clock::now() + 1ms, *ann.expires_at);
+    return;
+  }
+}
+
 TEST(Serve, HoldsEventsBackForASlowReaderAndEndsTheLargestStreams) {
   served_node node{false, "", patient};
   const auto slow = node->serve(get("till/k", event_stream));

@@ -108,7 +108,7 @@ class Settings(unittest.TestCase):
             self.assertRaises(OSError, stranger)
             restart(cluster, "a", new)
             self.assertIn(cluster.wait_until("the new port", stranger), (401, 503))
-            cluster.start("bc")
+            restart(cluster, "bc", new)
             cluster.wait_until_ready()
             self.assertEqual(stranger(), 401)
             self.assertEqual(cluster.request("a", "GET", "/api/v1/users", None, {"Authorization": "Bearer " + secret})[0], 200)

@@ -5,12 +5,7 @@
 //
 // - The first service is the first one of the application. The test's options configure it, and the
 //   functions that take a partition number refer to it.
-// - A group is the set of replicas of one partition. Its members are the nodes that its leader
-//   lists.
-// - The metadata group replicates the cluster view, which lists the nodes and the places of
-//   replicas.
-// - A probe is the test's stand-in for an effect. The instruments are the probes and the message
-//   checker.
+// - The instruments are the probes and the message checker.
 #include <understudy/config.hpp>
 #include <understudy/simulated_cluster.hpp>
 

@@ -9,8 +9,7 @@
 // Terms:
 // - A client names its open request by an id, and a sending entity names it by a number, the
 //   *ticket*.
-// - A *flow* is a saga: a series of *steps*, whose *undos* run backwards after a failure. The
-//   answers and timers that a step has caused are its *inputs*.
+// - The answers and timers that a step has caused are its *inputs*.
 // - Three messages come from the framework, and not from the program. A *cancellation* ends an open
 //   request. An *abandonment* passes an operator's `entities fail --abandon` on to the flow that
 //   serves a request. A *continuation* runs the next function of a flow.

@@ -83,8 +83,6 @@ staged_table::staged_table(outbox& records, std::string_view owner, detail::stag
       page_bytes_max_(page_bytes_max == 0 ? SIZE_MAX : page_bytes_max),
       generations_{{.id = stored.getId(), .is_stored = stored.getId() != 0}} {}
 
-// -- Reading
-
 std::optional<capnp::AnyPointer::Reader> staged_table::find(std::string_view key) {
   check_row_key(name_, key);
 
@@ -200,8 +198,6 @@ std::vector<std::string> staged_table::first_keys(const key_range& keys, std::si
         return names;
       });
 }
-
-// -- Writing
 
 void staged_table::assign_id() {
   if (id() == 0) generations_.back().id = records_.next_serial();

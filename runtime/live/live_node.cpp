@@ -1,11 +1,3 @@
-// make_live_node(), at the end of the file, builds a node in this order:
-// 1. Check the certificates, and lock and claim the data directory.
-// 2. Create the *ports*, which are the node's interfaces to the clock, the disk and all other I/O.
-// 3. Load the stored cluster view and the node's identity.
-// 4. follow_settings() sets up the users, and connect() starts the links to the other nodes.
-//
-// live_node::stop() releases these resources, beginning with the threads that use the others.
-
 #include "runtime/live/live_node.hpp"
 
 #include "runtime/caf/call_on_loop.hpp"

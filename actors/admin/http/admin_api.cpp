@@ -20,8 +20,6 @@
 #include "actors/service_api/responses.hpp"
 #include "runtime/core/config/patterns.hpp"
 
-#include <algorithm>
-
 #include "actors/admin/http/api.capnp.h"
 #include "messages/status.capnp.h"
 

@@ -6,7 +6,6 @@
 #include "actors/application/entity/effect_runner.hpp"
 #include "actors/application/entity/timer_driver.hpp"
 #include "actors/application/entity/work_gauges.hpp"
-#include "runtime/entity/dispatcher.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 
 #include <caf/actor_system.hpp>

@@ -8,9 +8,8 @@
 // | waiting for the disk | true | names the next role | goes to on_late_message() |
 // | ended | true | empty | is dropped |
 //
-// Terms:
-// - A replica that has lost data does not *count* toward quorums until the leader admits it again
-//   (recovery_state.hpp).
+// A replica that has lost data does not *count* toward quorums until the leader admits it again
+// (recovery_state.hpp).
 #include "actors/replication/leader_follower/role_actor.hpp"
 
 #include "actors/replication/leader_follower/election/leadership_transfer.hpp"

@@ -1,11 +1,3 @@
-// Implements the untyped part of <understudy/record.hpp>, in this order:
-// 1. Serialization. Editing a Cap'n Proto message leaves holes, so to_bytes() compacts a message
-//    that has too many.
-// 2. The message builders of handlers. They *charge* their memory to the request_budget of the
-//    running request before they allocate it, which stops a handler that builds too much.
-// 3. raw_record, one record as a handler sees it. It loads the stored bytes at the first read,
-//    keeps the edits in a builder, and stores them in flush().
-
 #include <understudy/record.hpp>
 
 #include "runtime/core/calls/request_budget.hpp"

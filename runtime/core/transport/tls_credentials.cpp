@@ -1,9 +1,5 @@
-// The file begins with the names that the certificates of nodes and users must have. Then the
-// constructor fixes the protocol settings, and three factories add the trust:
-// - for_token(): a joining node trusts only the authority whose hash is in its token.
-// - for_node(): a node trusts ca.crt, and verifies its own certificate as a peer would. A mistake
-//   in the files thus shows when they are loaded, and not as a failed handshake on another node.
-// - for_client(): a client trusts ca.crt, and may have a certificate of its own.
+// for_node() verifies the node's own certificate as a peer would. A mistake in the files thus shows
+// when they are loaded, and not as a failed handshake on another node.
 
 #include "runtime/core/transport/tls_credentials.hpp"
 

@@ -1,7 +1,6 @@
-// Each part of a view has a pair of functions, write_X() and read_X(), which copy it to and from
-// message::ClusterView. The readers throw kj::Exception for invalid input, which decode_view()
-// turns into an error. An encoded view is that message in Cap'n Proto's packed format. The file has
-// a checksum, followed by the encoded view.
+// The readers throw kj::Exception for invalid input, which decode_view() turns into an error. An
+// encoded view is a message::ClusterView in Cap'n Proto's packed format. The file has a checksum,
+// followed by the encoded view.
 
 #include "runtime/node/cluster/view_codec.hpp"
 

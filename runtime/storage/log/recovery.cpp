@@ -251,8 +251,6 @@ result<bool> is_log_copied(disk& storage, const std::string& directory) {
   return false;
 }
 
-// -- Repair
-
 namespace {
 
 /// Returns true if all records from offset `from` to the end of the segment's content pass their

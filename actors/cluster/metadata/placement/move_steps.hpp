@@ -1,18 +1,17 @@
 #pragma once
-/// The state machine of a move. An *assignment* is the versioned list of the nodes that store one
-/// partition, or that grant one lease (cluster_view.hpp). A *move* adds one node to that list,
-/// removes one node, or both. Pure.
+/// The state machine of a move. Pure.
 ///
-/// The controller, the one actor that edits assignments, publishes each step as a new version of
+/// The controller, the one actor that edits assignments, publishes each phase as a new version of
 /// the assignment. The nodes do the work and send reports, from which the controller derives the
-/// next step. The assignment holds the whole state of the move, so a new controller simply
+/// next phase. The assignment holds the whole state of the move, so a new controller simply
 /// continues.
 ///
-/// The table shows the replacement of a by d. In the step `copying`, d prepares while the old
-/// replicas serve. The step `switching` begins with the *switch*, which puts d on the list in place
-/// of a. The node a is then *retiring*: it keeps its data until the other nodes no longer need it.
+/// The table shows the replacement of a by d. In the phase `copying`, d prepares while the old
+/// replicas serve. The phase `switching` begins with the *switch*, which puts d on the list in
+/// place of a. The node a is then *retiring*: it keeps its data until the other nodes no longer
+/// need it.
 ///
-/// | protocol     | step      | replicas | ends when                                         |
+/// | protocol     | phase     | replicas | ends when                                         |
 /// |--------------|-----------|----------|---------------------------------------------------|
 /// | consensus    | switching | b c d    | the leader has committed the new members          |
 /// | merge        | copying   | a b c    | d has copied the records                          |

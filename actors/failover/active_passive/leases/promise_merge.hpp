@@ -3,10 +3,6 @@
 /// group, when the granter has lost its disk, and when the group loses a granter. The rules use no
 /// actors, clocks or I/O.
 ///
-/// A *granter* is one of the nodes of which a majority grants the lease, and the *assignment* is
-/// the versioned list of these nodes. A granter's *promise* is the epoch and the holder of its last
-/// grant, stored on disk.
-///
 /// Suppose that d replaces a among a, b and c, while a holds the lease in epoch 7 with the grants
 /// of a and b. If d granted at once, c and d would be a majority of b, c and d. They could make c a
 /// second holder, even in the same epoch 7. So d first *merges* the promises of its *sources* a, b

@@ -2,13 +2,11 @@
 /// The rules by which a Raft group follows its assignment in the cluster view. Pure: no actor, no
 /// clock, no I/O. The leader carries out the steps (replica_mover.hpp).
 ///
-/// Two lists name the nodes of a group. The *assignment* is the wanted list. The cluster's
-/// controller publishes it in numbered versions, which reach each node with some delay
-/// (cluster_view.hpp). The *configuration* is Raft's own list of members, in the log. A *move*
-/// brings the configuration in line with the assignment: the leader adds each *joining* node as a
-/// learner, promotes the learner, and then removes each *retiring* node. Every step is one
-/// single-server change, which the rules of configuration.hpp must allow. The next step depends
-/// only on the two lists, so a new leader simply continues.
+/// Two lists name the nodes of a group. The assignment reaches each node with some delay, and the
+/// configuration is in the log. A move brings the configuration in line with the assignment: the
+/// leader adds each *joining* node as a learner, promotes the learner, and then removes each
+/// *retiring* node. Every step is one single-server change, which the rules of configuration.hpp
+/// must allow. The next step depends only on the two lists, so a new leader simply continues.
 ///
 /// Invariant: a leader ignores an assignment that is older than the version stored in the latest
 /// configuration. Suppose that version 5 adds d to a, b and c, and version 6 cancels that move. The

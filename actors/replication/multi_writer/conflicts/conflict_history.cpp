@@ -1,5 +1,4 @@
-// The history collects writes and siblings (add_write(), add_sibling()) until decide() can judge
-// the oldest of them. The end of the file encodes the history for the tracker's checkpoint.
+// The history collects writes and siblings until decide() can judge the oldest of them.
 //
 // Terms:
 // - The *lineage* is the winner, its base, the base of that base, and so on.

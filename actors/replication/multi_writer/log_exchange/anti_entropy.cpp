@@ -1,8 +1,7 @@
 // One message, SyncStatus, serves as heartbeat, query, answer and acknowledgement. It may be lost,
 // so a replica repeats its status until the peer has acknowledged a heartbeat that carries it.
 //
-// Terms:
-// - To *linger* is to hold small batches back for a moment, so that they share a frame.
+// To *linger* is to hold small batches back for a moment, so that they share a frame.
 #include "actors/replication/multi_writer/log_exchange/anti_entropy.hpp"
 
 #include "messages/text.hpp"

@@ -2,10 +2,8 @@
 /// The rules by which the replicas of a multi-writer partition follow a move. Pure: no actor, no
 /// clock, no I/O. move_participant.cpp shows the protocol from top to bottom.
 ///
-/// An *assignment* is the versioned list of the nodes that store one partition (cluster_view.hpp).
-/// A *move* adds a node to that list, removes a node, or both. The *switch* is the version in which
-/// the new list takes the place of the *previous replicas*. *Earlier writes* are the writes that
-/// were acknowledged under older versions.
+/// The *switch* is the version in which the new list takes the place of the *previous replicas*.
+/// *Earlier writes* are the writes that were acknowledged under older versions.
 ///
 /// A replica *counts* if its answers may be part of a read quorum or a write quorum. A new replica
 /// does not count until it has caught up and has marked its data directory as *initialized*.

@@ -109,9 +109,11 @@ descriptor_budget process_descriptor_budget() {
   const std::lock_guard lock{the_process_budget().mutex};
   if (the_process_budget().planned) return *the_process_budget().planned;
 
-  // Nobody has planned, so assume one node. If even that does not fit, the listeners get half.
-  const auto planned = plan_descriptors(descriptor_limit(), {});
-  return planned ? *planned : share_among_listeners(descriptor_limit() / 2, {});
+  // Nobody has planned, as while a node waits for its name and answers probes. So assume one node
+  // that may use TLS. If even that does not fit, the listeners get half.
+  const descriptor_demand assumed{.uses_tls = true};
+  const auto planned = plan_descriptors(descriptor_limit(), assumed);
+  return planned ? *planned : share_among_listeners(descriptor_limit() / 2, assumed);
 }
 
 void raise_descriptor_limit() {

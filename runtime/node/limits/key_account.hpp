@@ -12,7 +12,7 @@
 namespace understudy {
 
 /// The memory of a key whose reply is small enough to be always kept.
-inline constexpr std::size_t small_key_bytes_max = 400;
+inline constexpr std::size_t small_key_bytes_max = 320;
 
 /// The memory of the keys of one user.
 struct key_usage {

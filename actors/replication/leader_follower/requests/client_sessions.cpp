@@ -125,6 +125,13 @@ key_lifetime decode_key_lifetime(request_sequence sequence, std::uint32_t idempo
   return {.seconds = static_cast<std::uint32_t>(sequence.value), .is_temporary = true};
 }
 
+/// The table has a member for the owner, so the result of a key is the rest of its encoded outcome.
+idempotent_outcome outcome_of_key(const idempotency_table::entry& kept) {
+  constexpr auto reply_offset = sizeof(idempotent_outcome::fingerprint);
+  if (kept.result.size() < reply_offset) return {};
+  return {kept.owner, get_u64(kept.result.data()), kept.result.substr(reply_offset)};
+}
+
 }  // namespace
 
 std::string idempotent_outcome::encode() const {
@@ -159,8 +166,13 @@ request_sequence client_sessions::first_open(session_id session) const {
 }
 
 const std::string* client_sessions::find(session_id session, request_sequence sequence) const {
-  return is_idempotency_session(session) ? keys_.find(session.value)
-                                         : clients_.find(session, sequence);
+  return clients_.find(session, sequence);
+}
+
+std::optional<idempotent_outcome> client_sessions::find_key(session_id key) const {
+  const auto found = keys_.find(key.value);
+  if (!found) return std::nullopt;
+  return outcome_of_key(*found);
 }
 
 void client_sessions::open_or_advance(session_id session, request_sequence first_open,
@@ -180,7 +192,8 @@ void client_sessions::record(session_id session, request_sequence sequence, std:
   if (is_idempotency_session(session)) {
     const auto owner = idempotent_outcome::decode(reply).owner;
     const auto lifetime = decode_key_lifetime(sequence, idempotency_seconds);
-    keys_.insert(session.value, {std::move(reply), time_ms, lifetime, owner});
+    const auto result = std::string_view{reply}.substr(std::min(reply.size(), sizeof owner));
+    keys_.insert(session.value, {result, time_ms, lifetime, owner});
   } else if (contains(session)) {
     clients_.put(session, sequence, std::move(reply), index.value);
   }
@@ -206,7 +219,7 @@ std::optional<idempotency_table::cursor> client_sessions::save_keys(
                            .time_ms = kept.time_ms,
                            .reply_count = 1};
     header.append_to(to);
-    saved_reply{encode_key_lifetime(kept.lifetime), kept.result}.append_to(to);
+    saved_reply{encode_key_lifetime(kept.lifetime), outcome_of_key(kept).encode()}.append_to(to);
   });
 
   // After the last key, save the time up to which keys have been forgotten. It comes last, so that
@@ -222,9 +235,10 @@ std::optional<idempotency_table::cursor> client_sessions::save_keys(
 }
 
 std::size_t client_sessions::saved_key_bytes() const {
-  // In a snapshot, the two headers take the place of each key's overhead in memory.
-  return keys_.bytes() - keys_.size() * (idempotency_table::overhead_bytes - session_header_bytes -
-                                         reply_header_bytes);
+  // In a snapshot, the two headers and the owner take the place of each key's overhead in memory.
+  constexpr auto saved_overhead_bytes =
+      session_header_bytes + reply_header_bytes + sizeof(idempotent_outcome::owner);
+  return keys_.bytes() - keys_.size() * (idempotency_table::overhead_bytes - saved_overhead_bytes);
 }
 
 bool client_sessions::load(std::string_view from) {

@@ -76,8 +76,11 @@ class client_sessions {
   /// Returns the lowest sequence number for which the client may still be waiting for a reply, or 0
   /// for an unknown session.
   request_sequence first_open(session_id session) const;
-  /// Returns the stored reply to a request, or null if no reply is stored.
+  /// Returns the stored reply to a client's request, or null if no reply is stored.
   const std::string* find(session_id session, request_sequence sequence) const;
+  /// Returns the outcome under the idempotency_session() `key`, which is valid until the table
+  /// changes, or nullopt.
+  std::optional<idempotent_outcome> find_key(session_id key) const;
 
   /// Creates the client session if it does not exist. Otherwise discards the stored replies below
   /// `first_open`, the lowest sequence number for which the client still awaits a reply. `index` is

@@ -343,11 +343,11 @@ request_batch::reply_type request_batch::execute_one(session_id session,
 std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
     session_id session, std::uint64_t key, message::Request::Reader request,
     const batch_limits& limits) {
-  const auto* stored = uncommitted_.find_key(key);
+  const auto stored = uncommitted_.find_key(key);
   const request_sequence sequence{request.getSequence()};
 
   // An unknown key is new, unless the request is a retry whose key may have expired.
-  if (stored == nullptr) {
+  if (!stored) {
     if (!may_have_forgotten_key(request)) return std::nullopt;
     rejection forgotten{
         message::Reason::FORGOTTEN,
@@ -359,7 +359,7 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
   }
 
   // The key belongs to a different request if the fingerprints differ.
-  const auto first = idempotent_outcome::decode(*stored);
+  const auto& first = *stored;
   if (first.fingerprint != fingerprint_of(request))
     return reject(session, sequence,
                   is_retry_across_responder_change(request, first.fingerprint)

@@ -126,12 +126,12 @@ const std::string* uncommitted_state::find_reply(session_id session,
   return store_.sessions.find(session, sequence);
 }
 
-const std::string* uncommitted_state::find_key(std::uint64_t key) const {
+std::optional<idempotent_outcome> uncommitted_state::find_key(std::uint64_t key) const {
   // The session of a key has exactly one reply.
   const auto session = idempotency_session(key);
   const auto pending = replies_.find(session);
-  return pending != replies_.end() ? pending->second.begin()->second
-                                   : store_.sessions.keys().find(session.value);
+  if (pending == replies_.end()) return store_.sessions.find_key(session);
+  return idempotent_outcome::decode(*pending->second.begin()->second);
 }
 
 entry_content& uncommitted_state::ensure_open_entry(log_index index) {

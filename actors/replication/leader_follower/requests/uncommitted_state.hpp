@@ -54,8 +54,8 @@ class uncommitted_state {
   bool has_session(session_id session) const;
   request_sequence first_open(session_id session) const;
   const std::string* find_reply(session_id session, request_sequence sequence) const;
-  /// Returns the encoded idempotent_outcome of a scoped idempotency key, or null.
-  const std::string* find_key(std::uint64_t key) const;
+  /// Returns the outcome under a scoped idempotency key, or nullopt.
+  std::optional<idempotent_outcome> find_key(std::uint64_t key) const;
   const client_sessions& committed_sessions() const { return store_.sessions; }
 
   log_index commit() const { return store_.commit; }

@@ -27,18 +27,19 @@ void executed_requests::record_entry(const crdt::dot& entry, crdt::hlc_timestamp
     put_u64(result, each);
   result += metadata.reply;
   keys_.insert(metadata.idempotency_key,
-               {std::move(result), written_at.ms(), {limits_.idempotency_seconds}, metadata.owner});
+               {result, written_at.ms(), {limits_.idempotency_seconds}, metadata.owner});
 }
 
 std::optional<executed_requests::outcome> executed_requests::find_by_idempotency_key(
     std::uint64_t idempotency_key) const {
-  const auto* result = keys_.find(idempotency_key);
-  if (result == nullptr) return std::nullopt;
+  const auto found = keys_.find(idempotency_key);
+  if (!found) return std::nullopt;
 
-  const auto* bytes = result->data();
-  return outcome{.reply = {.text = {}, .body = result->substr(result_reply_offset)},
-                 .entry = {{get_u64(bytes)}, get_u64(bytes + result_number_offset)},
-                 .fingerprint = get_u64(bytes + result_fingerprint_offset)};
+  const auto* bytes = found->result.data();
+  return outcome{
+      .reply = {.text = {}, .body = std::string{found->result.substr(result_reply_offset)}},
+      .entry = {{get_u64(bytes)}, get_u64(bytes + result_number_offset)},
+      .fingerprint = get_u64(bytes + result_fingerprint_offset)};
 }
 
 void executed_requests::record_outcome(session_id id, request_sequence sequence, outcome stored,

@@ -21,8 +21,12 @@ bool has_expired(std::int64_t time_ms, key_lifetime lifetime, std::int64_t now_m
   return expiry_ms(time_ms, lifetime) < now_ms;
 }
 
-std::size_t memory_of(const idempotency_table::entry& kept) {
-  return idempotency_table::overhead_bytes + kept.result.size();
+std::size_t memory_of(const stored_key& kept) {
+  return idempotency_table::overhead_bytes + kept.result_bytes;
+}
+
+idempotency_table::entry entry_of(const stored_key& kept) {
+  return {kept.result(), kept.time_ms, {kept.lifetime_seconds, kept.is_temporary != 0}, kept.owner};
 }
 
 }  // namespace
@@ -31,44 +35,50 @@ std::size_t memory_of(const idempotency_table::entry& kept) {
 void idempotency_table::report_next_expiry() {
   auto next_ms = INT64_MAX;
   for (const auto& [lifetime, queue] : queues_)
-    next_ms = std::min(next_ms, expiry_ms(queue.top().first, lifetime));
+    next_ms = std::min(next_ms, expiry_ms(queue.top()->time_ms, lifetime));
   claim_->set_next_expiry(next_ms);
 }
 
-const std::string* idempotency_table::find(std::uint64_t key) const {
-  const auto found = entries_.find(key);
-  return found == entries_.end() ? nullptr : &found->second.result;
+std::optional<idempotency_table::entry> idempotency_table::find(std::uint64_t key) const {
+  const auto* found = index_.find(key);
+  if (found == nullptr) return std::nullopt;
+  return entry_of(*found);
 }
 
 void idempotency_table::insert(std::uint64_t key, entry added) {
   added.time_ms = std::max<std::int64_t>(added.time_ms, 0);
 
   // The first result counts for as long as the key lasts. An expired key may be used again.
-  if (const auto earlier = entries_.find(key); earlier != entries_.end()) {
-    if (!has_expired(earlier->second.time_ms, earlier->second.lifetime, added.time_ms)) return;
-    erase(earlier);
+  if (const auto* earlier = index_.find(key)) {
+    if (!has_expired(earlier->time_ms, entry_of(*earlier).lifetime, added.time_ms)) return;
+    forget(*earlier);
   }
 
+  auto stored = stored_key::create({.key = key,
+                                    .time_ms = added.time_ms,
+                                    .lifetime_seconds = added.lifetime.seconds,
+                                    .owner = added.owner,
+                                    .is_temporary = added.lifetime.is_temporary,
+                                    .scan_count = scan_count_ & INT32_MAX},
+                                   added.result);
   latest_ms_ = std::max(latest_ms_, added.time_ms);
-  claim_->add(added.owner, memory_of(added));
-  queues_[added.lifetime].emplace(added.time_ms, key);
-  entries_.emplace(key, numbered_entry{std::move(added), next_serial_});
-  ++next_serial_;
+  claim_->add(added.owner, memory_of(*stored));
+  index_.insert(*stored);
+  queues_[added.lifetime].push(std::move(stored));
   report_next_expiry();
 }
 
-void idempotency_table::erase(entry_map::iterator position) {
-  const auto& kept = position->second;
+void idempotency_table::forget(const stored_key& kept) {
   // Remember up to when keys are gone, so that a late retry is not taken for a new request. The
   // retry of a temporary key carries the key's lifetime, and can tell that by itself.
-  if (!kept.lifetime.is_temporary) mark_forgotten_until(kept.time_ms);
+  if (!kept.is_temporary) mark_forgotten_until(kept.time_ms);
   claim_->remove(kept.owner, memory_of(kept));
-  entries_.erase(position);
+  index_.erase(kept.key);
 }
 
 bool idempotency_table::has_expired_key(std::int64_t now_ms) const {
   return std::ranges::any_of(queues_, [now_ms](const auto& each) {
-    return has_expired(each.second.top().first, each.first, now_ms);
+    return has_expired(each.second.top()->time_ms, each.first, now_ms);
   });
 }
 
@@ -86,11 +96,10 @@ void idempotency_table::expire(std::int64_t now_ms) {
   std::size_t removals = 0;
   for (auto& [lifetime, queue] : queues_) {
     while (removals < removals_max && !queue.empty()) {
-      const auto [time_ms, key] = queue.top();
-      if (!has_expired(time_ms, lifetime, now_ms)) break;
-      // A key that was used again after its expiry has a later time.
-      const auto found = entries_.find(key);
-      if (found != entries_.end() && found->second.time_ms == time_ms) erase(found);
+      const auto& oldest = *queue.top();
+      if (!has_expired(oldest.time_ms, lifetime, now_ms)) break;
+      // A key that was used again after its expiry has another entry.
+      if (index_.find(oldest.key) == &oldest) forget(oldest);
       queue.pop();
       ++removals;
     }
@@ -100,7 +109,7 @@ void idempotency_table::expire(std::int64_t now_ms) {
 }
 
 void idempotency_table::forget_all(std::int64_t now_ms) {
-  entries_.clear();
+  index_ = {};
   queues_.clear();
   claim_->clear();
   mark_forgotten_until(now_ms);
@@ -113,7 +122,8 @@ void idempotency_table::mark_forgotten_until(std::int64_t ms) {
 
 std::int64_t idempotency_table::oldest_age_ms(std::int64_t now_ms) const {
   auto oldest_ms = now_ms;
-  for (const auto& [lifetime, queue] : queues_) oldest_ms = std::min(oldest_ms, queue.top().first);
+  for (const auto& [lifetime, queue] : queues_)
+    oldest_ms = std::min(oldest_ms, queue.top()->time_ms);
   return now_ms - oldest_ms;
 }
 
@@ -121,13 +131,18 @@ std::optional<idempotency_table::cursor> idempotency_table::scan(
     cursor position, std::size_t bytes_max,
     const std::function<void(std::uint64_t, const entry&)>& visit) const {
   std::size_t scanned_bytes = 0;
-  for (auto at = entries_.lower_bound(position.next_key); at != entries_.end(); ++at) {
-    if (scanned_bytes > bytes_max) return cursor{position.serial_end, at->first};
+  std::optional<cursor> rest;
+  index_.visit_from(position.next_key, [&](const stored_key& kept) {
+    if (scanned_bytes > bytes_max) {
+      rest = cursor{position.scan_count, kept.key};
+      return false;
+    }
     // Skip the keys that were added after the scan began. They count toward the limit all the same.
-    if (at->second.serial < position.serial_end) visit(at->first, at->second);
-    scanned_bytes += memory_of(at->second);
-  }
-  return std::nullopt;
+    if (kept.scan_count < position.scan_count) visit(kept.key, entry_of(kept));
+    scanned_bytes += memory_of(kept);
+    return true;
+  });
+  return rest;
 }
 
 }  // namespace understudy

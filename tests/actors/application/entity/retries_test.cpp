@@ -64,7 +64,7 @@ TEST(Retries, AreRecognizedForTenMinutesAlsoAfterSnapshots) {
     return us::memory_account_of(&*cluster.node(name).context())
         ->held(us::memory_use::idempotency_keys);
   };
-  EXPECT_GT(held_by("c"), keys * 150);
+  EXPECT_GT(held_by("c"), keys * 100);
   EXPECT_EQ(held_by("c"), held_by("a"));
   for (std::uint64_t key = 1; key <= keys; key += 100)
     ASSERT_EQ(cluster.ask({.idempotency_key = key}).reply().getCount(), key);

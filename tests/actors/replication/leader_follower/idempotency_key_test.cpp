@@ -62,7 +62,7 @@ void record_key(client_sessions& table, std::uint64_t key, std::uint64_t tempora
 }
 
 bool has_key(const client_sessions& table, std::uint64_t key) {
-  return table.keys().find(idempotency_session(key).value) != nullptr;
+  return table.find_key(idempotency_session(key)).has_value();
 }
 
 TEST(ClientSessions, SaveTheKeysOfOneMomentInChunksWithTheirLifetimes) {

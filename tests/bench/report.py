@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""Measures the tables of docs/reference/performance.md, prints them in Markdown, and draws the page's plot.
+"""Measures the tables of docs/reference/performance.md, prints them in Markdown, and draws the page's plots.
 
-`make bench` runs this script. It takes about 30 minutes, and needs an otherwise idle machine. The section "failover" needs root.
+`make bench` runs this script. It takes about 30 minutes, and needs an otherwise idle machine. The sections "failover" and "scaling" need root.
 Each run starts a new cluster on loopback, and the systems of a table take turns, so that a change in the machine's speed affects
 all of them. A run with a failed request ends the script, because its rate would mean nothing.
 """
@@ -11,6 +11,7 @@ sys.dont_write_bytecode = True
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path += [str(HERE.parent / "support"), str(HERE / "entity")]
 import messages as message_costs
+import scaling as equal_quotas
 import speed
 from cluster import Cluster, free_port, wait_for
 from restate import running_restate
@@ -28,7 +29,7 @@ def number(value):
 
 def print_table(title, rows, rounds=1):
     """`rows` maps a name to a function that returns the figures by their columns. With several rounds, each cell has the median,
-    and the first column also has the range."""
+    and the first column also has the range. Returns the figures of each run, by the name of the row."""
     results = {name: [] for name in rows}
     for _ in range(rounds):
         for name, measure in rows.items():
@@ -41,6 +42,7 @@ def print_table(title, rows, rounds=1):
         if rounds > 1:
             cells[0] += f" ({number(min(values[0]))} to {number(max(values[0]))})"
         print(f"| {name} | {' | '.join(cells)} |", flush=True)
+    return results
 
 
 # -- The key-value stores. Each context yields a function that runs a load for some seconds. --
@@ -186,6 +188,42 @@ def entities():
     systems = {"Understudy": False} | ({"Restate": True} if options.restate else {})
     for title, sample, rounds in ("calls", "counter", options.rounds), ("orders", "orders", 1):
         print_table(title, {name: functools.partial(measure_entities, sample, each) for name, each in systems.items()}, rounds)
+
+
+def measure_keys():
+    """Compares calls with and without an Idempotency-Key. The keys' memory is the growth of a follower, which holds no connections."""
+    with speed.running(options.build / "bin/counter", "counter", memory_max="8GiB") as cluster:
+        speed.wait_for_leaders(cluster)
+        path, body, entity_count = request_of("counter")
+        run = functools.partial(speed.wrk, cluster, path, body, 64, entity_count, options.seconds)
+        plain = run()[0]
+        run(is_keyed=True)  # Lets the log's buffers grow to the size of keyed entries.
+        before = cluster.resident_bytes("b")
+        keyed, _, p99_ms = run(is_keyed=True)
+        return {"keyed calls per second": keyed, "p99, ms": p99_ms, "plain calls per second": plain,
+                "resident bytes per key": (cluster.resident_bytes("b") - before) / (keyed * options.seconds)}
+
+
+def keyed_calls():
+    print_table("calls", {"Understudy": measure_keys}, options.rounds)
+
+
+def scaling():
+    if not equal_quotas.parent_cgroup():
+        return print("\nThe table of scaling is left out, because it needs root and the CPU controller of cgroups.")
+    measure = lambda *size: {"calls per second": equal_quotas.calls_per_second(options.build / "bin/counter", *size)}
+    sizes = {f"{nodes}, {partitions}": (nodes, partitions) for nodes, partitions in ((3, 1), (3, 3), (3, 12), (6, 6), (12, 12))}
+    results = print_table("nodes, partitions", {name: functools.partial(measure, *size) for name, size in sizes.items()}, options.rounds)
+
+    import matplotlib.pyplot as pyplot
+    pyplot.rcParams["svg.fonttype"] = "none"
+    figure, panel = pyplot.subplots(figsize=(6, 3.2), layout="constrained")
+    rates = [statistics.median(run["calls per second"] for run in runs) for runs in results.values()]
+    panel.bar_label(panel.bar(list(sizes), rates), labels=map(number, rates))
+    panel.set(xlabel=f"nodes, partitions; {equal_quotas.CORES_PER_NODE} cores for each node", ylabel="calls per second")
+    panel.margins(y=0.1)
+    figure.savefig(options.build / "scaling.svg", metadata={"Date": None, "Creator": None})
+    print(f"\nThe plot is {options.build}/scaling.svg.")
 
 
 def messages():
@@ -351,8 +389,8 @@ def resources():
     print_table("partitions of an idle node", {count: functools.partial(measure_idle, count) for count in (1, 1000)})
 
 
-SECTIONS = {each.__name__: each for each in (failover, stores, patterns, costs, counts, entities, messages, parallel, connections, actors, plot,
-                                             resources)}
+SECTIONS = {each.__name__: each for each in (failover, stores, patterns, costs, counts, entities, keyed_calls, scaling, messages, parallel,
+                                             connections, actors, plot, resources)}
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 path = lambda text: pathlib.Path(text).resolve()

@@ -73,11 +73,11 @@ class Cluster:
     """
 
     def __init__(self, program, settings, nodes="abc", *, name="test", redis=False, tls=False, node_settings=None, joiners=(),
-                 ports_per_address=1, http_port=False):
+                 ports_per_address=1, http_port=False, parent_directory=None):
         """`settings` continues the table [cluster], and `node_settings` maps a node to further lines of its table.
         The file does not list the `joiners`, which start with `run --join`. With `tls`, the caller creates certs/NODE."""
         self.program, self.processes, self.seed = pathlib.Path(program).resolve(), {}, nodes[0]
-        self.temporary = tempfile.TemporaryDirectory(prefix="understudy-cluster-", ignore_cleanup_errors=True)
+        self.temporary = tempfile.TemporaryDirectory(prefix="understudy-cluster-", dir=parent_directory, ignore_cleanup_errors=True)
         self.directory = pathlib.Path(self.temporary.name)
         self.config, self.joiners, self.has_tls = self.directory / "cluster.toml", joiners, tls
         self.link_ports, self.ports = ({node: free_ports(ports_per_address) for node in (*nodes, *joiners)} for _ in range(2))
@@ -178,6 +178,10 @@ class Cluster:
 
     def wait_until_healthy(self, node):
         self.wait_until("a healthy cluster", lambda: (cluster := self.overview(node)) and cluster["verdict"]["level"] == "healthy")
+
+    def resident_bytes(self, node):
+        with open(f"/proc/{self.processes[node].pid}/statm") as statm:
+            return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
     def cpu_seconds(self, node):
         with open(f"/proc/{self.processes[node].pid}/stat") as stat:

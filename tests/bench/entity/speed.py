@@ -15,9 +15,11 @@ prefixes = itertools.count()
 
 
 @contextlib.contextmanager
-def running(program, service, partitions=1):
+def running(program, service, partitions=1, memory_max=None):
     settings = f'profile = "lan"\n[service.{service}]\nreplication = "leader-follower"\npartitions = {partitions}'
-    with Cluster(program, settings, node_settings={"a": "priority = 2"} if partitions == 1 else {}) as cluster:
+    node_settings = {node: f'memory_max = "{memory_max}"\n' if memory_max else "" for node in "abc"}
+    node_settings["a"] += "priority = 2" if partitions == 1 else ""
+    with Cluster(program, settings, node_settings=node_settings) as cluster:
         cluster.start("abc")
         yield cluster
 
@@ -33,14 +35,17 @@ def drain(cluster):
         json.loads(cluster.get(node, "/api/v1/status"))["outboxes"][0]["messages"] == 0 for node in "abc"))
 
 
-def wrk(cluster, path, body, clients, keys=100_000, seconds=None):
-    """Returns the rate, and the median and p99 in ms. KEY in `path` counts up to `keys`, and then starts again."""
-    script = cluster.directory / f"load{next(prefixes)}.lua"
+def wrk(cluster, path, body, clients, keys=100_000, seconds=None, *, is_keyed=False, node="a"):
+    """Returns the rate, and the median and p99 in ms. KEY in `path` counts up to `keys`, and then starts again. With `is_keyed`, each
+    request has an Idempotency-Key of its own, as long as a UUID."""
+    run = next(prefixes)
+    script = cluster.directory / f"load{run}.lua"
     before, after = path.split("KEY")
-    tail = f"{after} HTTP/1.1\\r\\nHost: 127.0.0.1\\r\\nContent-Type: application/json\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}"
+    key_header = f"Idempotency-Key: ' .. string.format('{run:08}-%027d', n) .. '\\r\\n" if is_keyed else ""
+    tail = f"{after} HTTP/1.1\\r\\nHost: 127.0.0.1\\r\\n{key_header}Content-Type: application/json\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}"
     script.write_text(f"n = 0\nrequest = function() n = n + 1; return 'POST {before}' .. n % {keys} .. '{tail}' end\n"
                       "done = function(s, l) print('result', s.requests / s.duration * 1e6, l:percentile(50) / 1e3, l:percentile(99) / 1e3) end")
-    output = subprocess.check_output(["wrk", "-t1", "--timeout=30s", f"-c{clients}", f"-d{seconds or options.seconds}s", "-s", script, cluster.url("a")], text=True)
+    output = subprocess.check_output(["wrk", "-t1", "--timeout=30s", f"-c{clients}", f"-d{seconds or options.seconds}s", "-s", script, cluster.url(node)], text=True)
     if re.search("Non-2xx|Socket errors", output):
         sys.exit("some requests failed:\n" + output)
     return [float(each) for each in output.split("result")[1].split()]

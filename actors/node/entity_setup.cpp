@@ -9,7 +9,10 @@
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/node_environment.hpp"
+#include "runtime/service/crdt/merge_plan.hpp"
 #include "runtime/service/execute.hpp"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <set>
@@ -32,29 +35,71 @@ const char* single_writer_feature(const detail::receiver_info& entity) {
   if (!entity.steps.empty()) return "steps, which two replicas could both run";
   if (std::ranges::any_of(entity.handlers, &detail::handler_info::has_responder))
     return "a handler with a responder, to which two replicas could reply differently";
+  if (entity.usage->sends_in_order)
+    return "sends to a class with `in_order`, whose order two replicas could not keep";
   return nullptr;
 }
 
-/// Returns true if `entity` has messages or timers, and would be harmed by handling one twice.
-bool needs_exactly_once(const detail::receiver_info& entity) {
-  return entity.uses_messages && !entity.tolerates_repeats;
+constexpr const char* single_writer_cure = "use replication = \"leader-follower\"";
+
+// The next functions return why a part of a service cannot have several writers, as the rest of a
+// sentence, or nullopt.
+
+std::optional<std::string> obstacle_of_entity(const detail::receiver_info& entity) {
+  if (const char* feature = single_writer_feature(entity))
+    return fmt::format("but {} has {}: {}", entity.name, feature, single_writer_cure);
+  if (!entity.uses_messages || entity.tolerates_repeats) return std::nullopt;
+  return fmt::format(
+      "so the messages and timers of {} can be handled more than once: {}, or declare `static "
+      "constexpr bool tolerates_repeats = true;` in the class {}; if only another class with its "
+      "state struct sends or sets timers, give each its own",
+      entity.name, single_writer_cure, detail::class_name(entity.class_id));
 }
 
-/// Throws if the service has several writers, and `entity` needs a single one.
-void validate_entity_pattern(const std::string& service, const detail::receiver_info& entity,
-                             const service_config& settings) {
-  const char* feature = single_writer_feature(entity);
-  if (has_several_writers(settings.replication) && feature != nullptr)
-    throw std::invalid_argument{"service " + service + " has several writers, but " + entity.name +
-                                " has " + feature + ": use replication = \"leader-follower\""};
-  if (has_several_writers(settings.replication) && needs_exactly_once(entity))
-    throw std::invalid_argument{
-        "service " + service + " has several writers, so the messages and timers of " +
-        entity.name +
-        " can be handled more than once: use replication = \"leader-follower\", or declare `static "
-        "constexpr bool tolerates_repeats = true;` in the class " +
-        detail::class_name(entity.class_id) +
-        "; if only another class with its state struct sends or sets timers, give each its own"};
+/// Returns true if the program has chosen what concurrent writes to a record of `kind` do.
+bool resolves_conflicts(const record_kinds::kind& kind) {
+  if (kind.merge || kind.is_last_write_wins || kind.type.getFields().size() == 0) return true;
+  // An invalid annotation has an error of its own. An expiry time alone merges nothing.
+  auto plan = crdt::merge_plan::from_schema(kind.type);
+  return !plan || plan->uses_cells || plan->is_counter_record;
+}
+
+std::optional<std::string> obstacle_of_kind(const service& owner, const record_kinds::kind& kind,
+                                            conflict_policy conflicts) {
+  const bool is_stored = (kind.has_name || kind.is_used) && kind.name != entities::hidden_kind &&
+                         kind.name != entities::ordered_kind;
+  if (!is_stored || resolves_conflicts(kind)) return std::nullopt;
+
+  // Only a record-level handler can read siblings.
+  const auto entity = std::ranges::find(owner.receivers(), kind.name, &detail::receiver_info::name);
+  const bool is_entity =
+      entity != owner.receivers().end() && entity->kind == detail::receiver_kind::entity;
+  if (!is_entity && conflicts == conflict_policy::siblings) return std::nullopt;
+
+  const auto type = kind.display_name();
+  return fmt::format(
+      "but {0} does not say how its conflicts end, and would lose acknowledged writes: if two "
+      "nodes each add 1 to a 5 at the same time, the result is 6. Annotate the fields of {1}, as "
+      "with $Merge.counter; or call merge<{1}>() on the service; or accept the loss with "
+      "last_write_wins<{1}>(); {2}or {3}",
+      is_entity ? "the class " + detail::class_name(entity->class_id) : "the record type " + type,
+      type, is_entity ? "" : "or set conflicts = \"siblings\"; ", single_writer_cure);
+}
+
+std::optional<std::string> obstacle_of_service(const service& target, conflict_policy conflicts) {
+  for (const auto& each : target.receivers())
+    if (each.kind == detail::receiver_kind::entity)
+      if (auto obstacle = obstacle_of_entity(each)) return obstacle;
+  for (const auto& each : target.kinds().all())
+    if (auto obstacle = obstacle_of_kind(target, each, conflicts)) return obstacle;
+  return std::nullopt;
+}
+
+/// Throws if `target` has several writers, and would lose or repeat work without having said so.
+void validate_pattern(const service& target, const service_config& settings) {
+  if (!has_several_writers(settings.replication)) return;
+  if (const auto obstacle = obstacle_of_service(target, settings.conflicts))
+    throw std::invalid_argument{"service " + target.name() + " has several writers, " + *obstacle};
 }
 
 /// Throws if `sender` sends to a class that is not among the `added` class ids.
@@ -66,12 +111,22 @@ void validate_send_targets(const detail::receiver_info& sender,
   if (sender.usage == nullptr || !std::ranges::includes(added, sender.usage->classes)) return;
   for (const auto& target : sender.usage->targets)
     if (!added.contains(target))
-      throw std::invalid_argument{
-          "the entity type " + sender.name +
-          ", or a class with the same state struct, sends to the class " +
-          detail::class_name(target) + ", which no service has added: call service::add<" +
-          detail::class_name(target) +
-          ">(); if the send is in an unused class, give that class its own state struct"};
+      throw std::invalid_argument{"the entity type " + sender.name +
+                                  ", or a class with the same state struct, sends to the class " +
+                                  detail::class_name(target) +
+                                  ", which no service has added: call service::add<" +
+                                  detail::class_name(target) +
+                                  ">(), or list a plain actor in app::actors; if the send is in an "
+                                  "unused class, give that class its own state struct"};
+}
+
+/// A send to a plain actor is stored like an effect of the sender's service, under the actor's
+/// name.
+void validate_actor_name(const detail::receiver_info& actor, const service& sender) {
+  if (std::ranges::count(sender.receivers(), actor.name, &detail::receiver_info::name) > 0)
+    throw std::invalid_argument{
+        "service " + sender.name() + " sends to the actor " + actor.name +
+        ", but has an entity type or an effect of that name: rename the actor"};
 }
 
 /// Throws if `entity` sets a timer or uses a table that it does not list. The compiler cannot tell,
@@ -163,10 +218,17 @@ void observe_commit(const commit_event& event) {
 }  // namespace
 
 bool allows_several_writers(const service& target) {
-  return std::ranges::none_of(target.receivers(), [](const detail::receiver_info& each) {
-    return each.kind == detail::receiver_kind::entity &&
-           (single_writer_feature(each) != nullptr || needs_exactly_once(each));
-  });
+  return !obstacle_of_service(target, conflict_policy::newest);
+}
+
+std::vector<const detail::receiver_info*> actors_addressed_by(const detail::receiver_info& sender,
+                                                              const app& application) {
+  std::vector<const detail::receiver_info*> found;
+  if (sender.usage == nullptr) return found;
+  for (const auto& each : application.actors)
+    if (each.receiver && sender.usage->targets.contains(each.receiver->class_id))
+      found.push_back(&*each.receiver);
+  return found;
 }
 
 void validate_entities(const app& application, const cluster_config& config) {
@@ -177,16 +239,17 @@ void validate_entities(const app& application, const cluster_config& config) {
   if (const auto valid = detail::validate_receivers(named); !valid)
     throw std::invalid_argument{valid.error().text};
 
-  // Each entity must suit the replication pattern of its service.
-  for (const auto& each : application.services)
+  for (const auto& each : application.services) {
+    if (!each.receivers().empty() && each.name().find('/') != std::string::npos)
+      throw std::invalid_argument{"the name of the service " + each.name() +
+                                  " must not contain '/'"};
+    validate_pattern(each, settings_of(config, each.name()));
     for (const auto& receiver : each.receivers()) {
-      if (each.name().find('/') != std::string::npos)
-        throw std::invalid_argument{"the name of the service " + each.name() +
-                                    " must not contain '/'"};
-      if (receiver.kind == detail::receiver_kind::entity)
-        validate_entity_pattern(each.name(), receiver, settings_of(config, each.name()));
+      for (const auto* actor : actors_addressed_by(receiver, application))
+        validate_actor_name(*actor, each);
       all.push_back(receiver);
     }
+  }
 
   // A ref finds its receiver by the class, so each class may occur only once.
   std::set<std::string> classes;

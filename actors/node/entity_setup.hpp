@@ -9,8 +9,12 @@ namespace understudy {
 
 class tracer;
 
-/// Returns true if the entities of `target` can run under leader-leader and leaderless replication.
+/// Returns true if `target` can run under leader-leader and leaderless replication.
 bool allows_several_writers(const service& target);
+
+/// Returns the plain actors of `application` to which the entity type `sender` sends.
+std::vector<const detail::receiver_info*> actors_addressed_by(const detail::receiver_info& sender,
+                                                              const app& application);
 
 /// Checks the receivers of `application` against each other and against the replication patterns in
 /// `config`.

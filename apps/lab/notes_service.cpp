@@ -14,6 +14,7 @@ using message::PutNote;
 
 understudy::service notes_service() {
   understudy::service s{"notes"};
+  s.last_write_wins<NoteRecord>();  // The lab shows how many writes that loses.
   s.on<PutNote, Empty>([](PutNote::Reader note) { return note.getName(); },
                        [](understudy::record<NoteRecord>& record, PutNote::Reader note,
                           Empty::Builder) { record.reset().setText(note.getText()); });

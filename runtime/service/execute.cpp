@@ -11,6 +11,7 @@
 
 #include "messages/text.hpp"
 #include "messages/well_formed.hpp"
+#include "runtime/core/ensure.hpp"
 #include "runtime/core/records/erased_text_check.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/node/context.hpp"
@@ -257,6 +258,12 @@ rejection rejection_from_handler(const node_context& node, const std::string& ha
     throw;
   } catch (const inner_rejection& e) {
     return {e.reason, e.what(), e.code()};
+  } catch (const invariant_violation& e) {
+    // This is a bug of the framework. Ending the actor would restart it with the same record.
+    node.ports.log->write(severity::error, "handler_error",
+                          {{"handler", handler}, {"reason", e.what()}, {"kind", "invariant"}});
+    return {message::Reason::INTERNAL_ERROR,
+            "internal error of Understudy; the log of node " + node.name + " has the cause"};
   } catch (...) {
     auto cause = rejection_from_exception();
     // Decide whether the handler has a bug. Cap'n Proto throws the same exception for a malformed

@@ -197,7 +197,7 @@ faulty_release& current_release() {
 }
 
 void add_faulty_code(app& program, service& target, bool has_one_leader) {
-  target.add<gadget>("gadget").add<mailer>("mailer");
+  target.add<gadget>("gadget").add<mailer>("mailer").last_write_wins<Gadget>();
   if (has_one_leader) target.add<procedure>("procedure");
   add_record_code(target);
 

@@ -61,6 +61,7 @@ inline void add_fragile_handlers(service& target) {
         strike(request.getBug());
         stored.edit();
       });
+  target.last_write_wins<Runs>().last_write_wins<Names>();
 }
 
 inline app make_fragile_app() {

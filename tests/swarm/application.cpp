@@ -83,6 +83,7 @@ service make_shop(const cluster_config& config, outside_world& outside) {
   service shop{"shop"};
   shop.add<tally>("tally").add<courier>("courier").add<bank>("bank", &outside);
   shop.add<reminder>("reminder").add<shipper>("shipper").add<carrier>("carrier", &outside);
+  shop.last_write_wins<Progress>();
   fragile::add_fragile_handlers(shop);
   if (!config.find_service("depot")) shop.add<inbox>("inbox");
   if (config.find_service("shop")->replication != replication_pattern::leader_follower) return shop;

@@ -19,7 +19,7 @@ namespace understudy::compare {
 
 namespace {
 
-/// Returns false if the nodes would refuse to run the entities of `target` under `combo`, which
+/// Returns false if the nodes would refuse to run `target` under `combo`, which
 /// must be stateful.
 bool supports(const understudy::service& target, const combination& combo) {
   return has_total_order(*combo.replication) || allows_several_writers(target);

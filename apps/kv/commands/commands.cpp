@@ -343,6 +343,8 @@ understudy::service make_service() {
 understudy::service make_service_with(std::function<bool()> refuses_conditions) {
   understudy::service service{"kv"};
   service.partition_by(hash_tag);
+  // With several writers, increments are summed (kv.capnp), but one of two concurrent SETs is lost.
+  service.last_write_wins<Value>();
   service.on<Command, Reply>([refuses_conditions](understudy::records<Value>& records,
                                                   Command::Reader request, Reply::Builder reply) {
     execute_command(records, request, reply, refuses_conditions());

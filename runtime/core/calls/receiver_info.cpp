@@ -52,8 +52,8 @@ std::string class_name(std::string_view class_id) {
       abi::__cxa_demangle(mangled.c_str(), nullptr, nullptr, nullptr), std::free};
   const std::string name = readable ? readable.get() : mangled;
 
-  // Drop the namespaces and the enclosing classes.
-  const auto scope_end = name.rfind("::");
+  // Drop the namespaces and the enclosing classes, but not those in the arguments of a template.
+  const auto scope_end = name.rfind("::", name.ends_with('>') ? name.find('<') : name.size());
   return scope_end == std::string::npos ? name : name.substr(scope_end + 2);
 }
 

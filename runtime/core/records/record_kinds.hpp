@@ -36,6 +36,7 @@ class record_kinds {
     bool is_used = false;
     /// Merges concurrent versions of a record. If null, handlers see the newest version.
     record_merger merge = nullptr;
+    bool is_last_write_wins = false;  ///< See service::last_write_wins().
 
     std::string display_name() const { return type.getShortDisplayName().cStr(); }
     /// Returns the prefix of the stored keys of this record type, or an empty string if the type
@@ -52,6 +53,7 @@ class record_kinds {
   /// Several entity types can so share one state type.
   void add_name(capnp::StructSchema type, std::string name);
   void set_merge(capnp::StructSchema type, const record_merger& function);
+  void set_last_write_wins(capnp::StructSchema type);
   const std::vector<kind>& all() const { return kinds_; }
   /// Calls `f(record_view&)` with a view of `base` that contains only the records whose Cap'n Proto
   /// type id is `type`.

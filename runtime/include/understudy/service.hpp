@@ -225,8 +225,7 @@ class service {
   }
 
   /// Registers the function that merges concurrent versions of a record of type `T` (leader-leader
-  /// and leaderless replication). Without a merge function, handlers see the newest version, or the
-  /// result of the annotations from understudy/merge.capnp.
+  /// and leaderless replication). See last_write_wins() for the alternatives.
   /// @param merge a function `merge(const std::vector<T::Reader>&, T::Builder)` that receives the
   ///   versions newest first. The function runs on every read of a conflicting record and must be
   ///   deterministic.
@@ -245,6 +244,21 @@ class service {
                         detail::run_merge(merge, readers, merged.initRoot<T>());
                         return to_bytes(merged);
                       });
+    return *this;
+  }
+
+  /// Accepts that only the newest of several concurrent writes to a `T` stays, and that the others
+  /// are lost. `T` is a record type, or the state of an entity.
+  ///
+  /// With leader-leader or leaderless replication, a program starts only if each such type has this
+  /// choice, a merge() function, or annotations from understudy/merge.capnp. For a record type,
+  /// `conflicts = "siblings"` suffices too.
+  template <class T>
+  service& last_write_wins() {
+    static_assert(
+        requires { typename T::Reader; },
+        "last_write_wins<T>() takes a Cap'n Proto struct, such as an entity's state");
+    kinds_->set_last_write_wins(capnp::Schema::from<T>());
     return *this;
   }
 

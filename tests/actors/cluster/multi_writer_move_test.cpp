@@ -570,6 +570,7 @@ TEST(MultiWriterRebuild, ANodeThatReturnsAfterSeveralMovesHandsOverItsCompactedW
 /// Returns a service whose record has no merge annotation, so concurrent additions conflict.
 service conflicting_counter() {
   service made{"counter"};
+  made.last_write_wins<counter::Add>();
   made.on<counter::Add, counter::Total>(
       [](counter::Add::Reader add) { return add.getName(); },
       [](record<counter::Add>& kept, counter::Add::Reader add, counter::Total::Builder reply) {

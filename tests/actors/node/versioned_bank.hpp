@@ -68,6 +68,7 @@ understudy::app bank_app(std::string version) {
         reply.setValue(balance.read().getValue());
         reply.setPayments(balance.read().getPayments());
       });
+  bank.last_write_wins<Balance>();
   return {.name = "bank", .services = {bank}, .version = std::move(version)};
 }
 

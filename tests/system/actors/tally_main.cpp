@@ -19,6 +19,7 @@ int main(int argc, char** argv) {
                                     count.edit().setValue(1);
                                     reply.setName(echo.getName());
                                   });
+  kv.last_write_wins<tally::Count>();
   return understudy::main(argc, argv,
                           understudy::app{.name = "tally",
                                           .services = {kv},

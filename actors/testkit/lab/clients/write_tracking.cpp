@@ -127,6 +127,7 @@ template <class Record>
 understudy::service wrap_service(const understudy::service& inner) {
   auto outer = inner;  // The copy keeps the service's record kinds and merge functions.
   outer.kind<Record>(kind_name);
+  outer.last_write_wins<Record>();  // A lost write must lose its ID too.
   detail::service_access::requests(outer).push_back(
       {.id = capnp::typeId<message::TrackedRequest>(),
        .request = capnp::Schema::from<message::TrackedRequest>(),

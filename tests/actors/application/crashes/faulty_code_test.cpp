@@ -111,7 +111,7 @@ class faulty_cluster : public simulated_cluster {
       sound.on<Provoke, Runs>(
           [](Provoke::Reader request) { return request.getKey(); },
           [](record<Runs>& stored, Provoke::Reader, Runs::Builder) { stored.edit(); });
-      program.services = {buggy, sound};
+      program.services = {buggy, sound.last_write_wins<Runs>()};
       return program;
     };
   }

@@ -85,7 +85,7 @@ TEST(RejectionCode, ReachesTheCallerInEveryPattern) {
   using enum us::replication_pattern;
   for (const auto pattern : {leader_follower, leader_leader, leaderless}) {
     us::simulated_cluster cluster{{.seed = us::test_seed(), .replication = pattern},
-                                  us::service{"shop"}.add<stock>("stock")};
+                                  us::service{"shop"}.add<stock>("stock").last_write_wins<Item>()};
     cluster.allow_failure("the handler Stop");
     cluster.advance(3s);
     for (const auto& name : cluster.nodes()) {

@@ -145,6 +145,7 @@ struct vault : us::entity<Receipt> {
 inline us::service courier_service(std::string name) {
   us::service built{std::move(name)};
   built.add<source>("source").add<sink>("sink").add<vault>("vault").add<mailer>("mailer");
+  built.last_write_wins<Source>().last_write_wins<Sink>().last_write_wins<Receipt>();
   return built;
 }
 

@@ -71,7 +71,7 @@ TEST_F(EntityState, GrowsToTheLimitAndCanAlwaysShrink) {
 TEST(EntityStateInACluster, GrowsToTheLimitAndCanAlwaysShrink) {
   courier_cluster cluster{{.nodes = 1}, [] {
                             us::service clubs{"clubs"};
-                            clubs.add<club>("club");
+                            clubs.add<club>("club").last_write_wins<Club>();
                             return us::app{.name = "clubs", .services = {clubs}};
                           }};
   auto& client = cluster.client_at("a");

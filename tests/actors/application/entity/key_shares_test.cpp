@@ -31,8 +31,10 @@ struct wordy_cluster : courier_cluster {
                          replication_pattern pattern = replication_pattern::leader_follower)
       : courier_cluster(
             {.seed = us::test_seed(), .partitions = partitions, .replication = pattern}, [] {
-              return us::app{.name = "test",
-                             .services = {us::service{"desks"}.add<wordy_desk>("desk")}};
+              return us::app{
+                  .name = "test",
+                  .services = {
+                      us::service{"desks"}.add<wordy_desk>("desk").last_write_wins<flows::Fill>()}};
             }) {
     advance(3s);
   }

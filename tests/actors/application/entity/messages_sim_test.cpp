@@ -374,7 +374,7 @@ TEST(Startup, RefusesUnsafeOrAmbiguousEntities) {
   EXPECT_THAT(start_error(replication_pattern::leaderless, strict),
               HasSubstr("tolerates_repeats = true;` in the class exactly_once_only"));
   EXPECT_EQ(start_error(replication_pattern::leader_leader,
-                        [](auto& s) { s.template add<vault>("vault"); }),
+                        [](us::service& s) { s.add<vault>("vault").last_write_wins<Receipt>(); }),
             "");
   const auto error = [](const auto& add) {
     return start_error(replication_pattern::leader_follower, add);

@@ -57,7 +57,7 @@ struct careless : us::entity<Club> {
 us::service limited_service() {
   auto built = courier_service("courier");
   built.add<archive>("archive");
-  built.add<careless>("careless");
+  built.add<careless>("careless").last_write_wins<Club>();
   built.add<flooder>("flooder");
   return built;
 }
@@ -65,7 +65,7 @@ us::service limited_service() {
 us::service padding_service() {
   us::service built{"padding"};
   built.on<Arm, Source>([](Arm::Reader request) { return request.getName(); }, pad);
-  return built;
+  return built.last_write_wins<Source>();
 }
 
 class RequestLimits : public testing::TestWithParam<us::replication_pattern> {

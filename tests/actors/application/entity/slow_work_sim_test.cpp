@@ -117,6 +117,7 @@ TEST_P(Backlog, OfPeriodicTasksLeavesRoomForCalls) {
   const auto with_task = [] {
     auto application = courier_app();
     application.services[0].every(1ms, [](us::records<Pong>&) { us::simulate_work(40ms); });
+    application.services[0].last_write_wins<Pong>();
     return application;
   };
   courier_cluster cluster{{.partitions = 24, .replication = GetParam()}, with_task};
@@ -201,6 +202,7 @@ TEST(SlowHandler, BelowTheStallTimeoutCausesNoElectionAndRunsOnce) {
 // The peers' messages are unread when the handler returns, but that does not make the peers absent.
 TEST(SlowHandler, StillWaitsForAllReachableReplicas) {
   us::service slow{"slow"};
+  slow.last_write_wins<Pong>();
   slow.on<Ping, Pong>([](Ping::Reader) { return std::string{"k"}; },
                       [](us::record<Pong>& calls, Ping::Reader, Pong::Builder) {
                         us::simulate_work(1500ms);

@@ -157,7 +157,7 @@ class operated_cluster {
  private:
   node_program program() const {
     auto hosted = courier::courier_service("courier");
-    hosted.add<blob>("blob").add<courier::archive>("archive");
+    hosted.add<blob>("blob").add<courier::archive>("archive").last_write_wins<courier::Lookup>();
     app application{.name = "courier", .services = {hosted}};
     if (!config_.singletons.empty()) application.actors = {on_one_node<fence>("fence")};
     return make_program(application, config_);

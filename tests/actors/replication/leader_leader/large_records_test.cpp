@@ -9,6 +9,7 @@ using namespace std::chrono_literals;
 /// Returns a service in which Add stores a record of `amount` bytes, and Get returns the size.
 service blobs() {
   service s{"counter"};
+  s.last_write_wins<counter::Get>();
   s.on<counter::Add, counter::Total>(
       [](counter::Add::Reader add) { return add.getName(); },
       [](record<counter::Get>& blob, counter::Add::Reader add, counter::Total::Builder) {

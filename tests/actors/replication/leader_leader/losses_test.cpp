@@ -19,6 +19,7 @@ using namespace std::chrono_literals;
 /// conflict. The text after a space in the name of an addition is padding.
 service plain_counter() {
   service s{"counter"};
+  s.last_write_wins<counter::Add>();
   s.on<counter::Add, counter::Total>(
       [](counter::Add::Reader add) {
         const std::string name = add.getName();
@@ -391,6 +392,7 @@ TEST(LeaderLeaderLosses, SalvagedWritesConflictWithStableWrites) {
 /// Returns a service in which each request changes two records.
 service pairs() {
   service s{"counter"};
+  s.last_write_wins<counter::Add>();
   s.on<counter::Add, counter::Total>(
       [](records<counter::Add>& all, counter::Add::Reader add, counter::Total::Builder) {
         for (const auto* key : {"one", "other"}) all[key].edit().setAmount(add.getAmount());

@@ -24,6 +24,7 @@ constexpr const char* payee = "user:1000";
 service careless_bank() {
   service s{"bank"};
   s.kind<Account>("account");
+  s.last_write_wins<Account>();
   s.on<Deposit, Balance>([](Deposit::Reader deposit) { return deposit.getAccount(); },
                          [](record<Account>& to, Deposit::Reader deposit, Balance::Builder reply) {
                            to.edit().setBalance(to.read().getBalance() + deposit.getAmount());

@@ -27,10 +27,10 @@ BALANCE_PACKAGES = libldns-dev
 CHAT_PACKAGES = libjwt-dev
 EMBEDDED_PACKAGES = libcpp-httplib-dev
 TEST_PACKAGES = $(RUN_PACKAGES) $(BALANCE_PACKAGES) $(CHAT_PACKAGES) $(EMBEDDED_PACKAGES) \
-  libgtest-dev libgmock-dev libhiredis-dev bind9-dnsutils curl iproute2 openssl python3 redis-server
+  libgtest-dev libgmock-dev libhiredis-dev libpq-dev bind9-dnsutils curl iproute2 openssl python3 redis-server
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
 SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver clang clang-format doxygen iputils-ping libcap2-bin \
-  libclang-rt-dev nftables nginx python3-jsonschema strace unbound $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
+  libclang-rt-dev nftables nginx postgresql python3-jsonschema strace unbound $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
 CLANG_PACKAGES = $(TEST_PACKAGES) clang libclang-rt-dev lld
 
 FUZZ_SECONDS ?= 600

@@ -9,9 +9,9 @@ $Cxx.namespace("understudy::message");
 # -- Hidden records
 
 struct EntityAddress {
-  service @0 :Text;
-  name @1 :Text;             # The name of the entity type or of the effect.
-  key @2 :Data;              # Empty for an effect.
+  service @0 :Text;          # For a plain actor: the service of the entity that sends to it.
+  name @1 :Text;             # The name of the entity type, the effect or the plain actor.
+  key @2 :Data;              # Empty for an effect. For a plain actor: its node, if the send names one.
   process @3 :UInt32;
   # In StoredMessage.sender: identifies the process that has put the message into its channel. See
   # inbox.hpp. As a late field of StoredMessage, it would keep all earlier fields from being trimmed.
@@ -69,6 +69,7 @@ struct StoredMessage {
   process @37 :UInt32;       # Older records have this field in place of `sender.process`. See process_of().
   hasCrashed @38 :Bool;      # For a dead letter: true if the work has crashed two nodes.
   isBroughtForward @39 :Bool;  # For an effect: true from an operator's `pending retry` until the next failure.
+  sequenceNumber @40 :UInt64;  # For an effect that runs in order: see effect::sequence_number().
 
   enum Purpose {
     work @0;                 # For a handler of the program.
@@ -93,7 +94,7 @@ struct OpenRequest {
 }
 
 struct Job {
-  # Background work of the framework, which runs in steps like a periodic timer. See jobs.hpp.
+  # Background work of the framework, which runs in steps like a periodic timer. See procedures.hpp.
   enum Kind {
     sweepTable @0;           # Erases the rows of a table that no entity refers to any more.
     fanOut @1;               # Sends the message once for each row of a table.
@@ -320,6 +321,9 @@ struct ActorRequest {
   previous @10 :UInt64;
   isForAnyNode @12 :Bool;    # True if the sender has chosen this node among the instances.
   caller @13 :Caller;        # Absent if the caller has no name. Its `user` is not set.
+  sendId @14 :Text;          # These two fields are set for a send of an entity. See request_origin.
+  sequenceNumber @15 :UInt64;
+  instance @16 :UInt64;      # Unless 0, only the instance with this MonitorAttached.instance may run the call.
 }
 
 struct ActorReply {
@@ -355,6 +359,28 @@ struct ActorQuery {}         # Asks for an ActorLocation of each actor that runs
 # follows the last request that the other node has sent to those instances.
 struct ActorFlush {}
 struct ActorFlushed {}
+
+# The body of an ActorRequest that sets a monitor. See actors/application/calls/monitor_table.hpp.
+struct AttachMonitor {}
+
+struct MonitorAttached {
+  # The reply to AttachMonitor.
+  instance @0 :UInt64;       # A random id of the instance, other than 0.
+  node @1 :UInt64;
+  incarnation @2 :UInt64;    # The process of `node`, as in its heartbeats.
+  epoch @3 :UInt64;          # 0 unless the actor is a singleton.
+}
+
+struct InstanceEnded {
+  # Goes to each node that has attached a monitor to the instance, until that node acknowledges it.
+  instance @0 :UInt64;
+  hasFailed @1 :Bool;
+  text @2 :Text;
+}
+
+struct InstanceEndedAck {
+  instance @0 :UInt64;
+}
 
 struct RunningEffects {
   # Tells the relays on the other replicas not to start these effects for a while.

@@ -14,6 +14,7 @@
 #include <understudy/service.hpp>
 
 #include "actors/client/partitioned_client.hpp"
+#include "runtime/core/calls/call_transport.hpp"
 
 #include <caf/fwd.hpp>
 #include <capnp/message.h>
@@ -45,6 +46,12 @@ struct execute_request {
   bool is_query = false;  ///< True if the request cannot write, whatever its options say.
   /// Identifies the port whose connection makes the call, or is 0. Each port has room of its own.
   std::uint64_t port = 0;
+  /// Set if the call is an attempt of an entity's send to a plain actor. The entity's relay retries
+  /// it, so it gives up on a missing instance earlier than on a slow handler.
+  detail::shared_origin send = {};
+  /// Unless 0, only the instance of the plain actor with this id may run the call. See
+  /// monitor_request::on_attached.
+  std::uint64_t instance = 0;
 };
 
 /// Returns true if the unsent calls that are ordered behind a call with `result` must not run.

@@ -359,7 +359,7 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   const auto actors = proxied_actors(*node, *plan);
   if (!actors.empty())
     add({.name = "actor proxy",
-         .start = start_with(spawn_actor_proxy, node, actors),
+         .start = start_with(spawn_actor_proxy, node, actors, std::make_shared<ending_notices>()),
          .drain_timeout = node->timing.stop_timeout() + seconds{1}});
 
   const auto start_serving = [node, plan](caf::actor_system& system) {

@@ -181,7 +181,7 @@ std::optional<http_response> authorize_keys(const call_target& target, capnp::Me
 /// Returns the call's place in the gateway's fair queuing. Each request type is a *flow*, and each
 /// key a *subflow*, so that a flood of one type or for one key does not starve the others.
 request_source source_of(const call_target& target, capnp::MessageBuilder& body,
-                       const http_access& access, std::uint64_t caller) {
+                         const http_access& access, std::uint64_t caller) {
   std::uint64_t subflow = 0;
   if (const auto* entity = std::get_if<entity_target>(&target)) {
     subflow = actor_key_of(entity->key).value;

@@ -142,7 +142,7 @@ actor_harness::~actor_harness() = default;
 std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
                                                 std::shared_ptr<capnp::MessageBuilder> body,
                                                 std::chrono::milliseconds timeout,
-                                                const principal& caller) {
+                                                const request_origin& origin) {
   check_timeout(timeout);
 
   // Waiting for the result advances virtual time.
@@ -160,8 +160,12 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
     const auto complete = [result, to = proxy.address()](const call_outcome& ended) {
       post(caf::actor_cast<caf::actor>(to), task{[result, ended] { result->complete(ended); }});
     };
-    start_actor_call(proxy, receiver_.name,
-                     {type, body, complete, {.on_behalf_of = caller, .timeout = timeout}});
+    execute_request request{type, body, complete, {.timeout = timeout}};
+    if (origin.send_id.empty())
+      request.options.on_behalf_of = origin.caller;
+    else
+      request.send = std::make_shared<const request_origin>(origin);
+    start_actor_call(proxy, receiver_.name, std::move(request));
   };
   if (is_running_)
     send();
@@ -264,6 +268,18 @@ void actor_harness::start_watch(std::shared_ptr<watch_state> watch) {
     if (earlier_watches) earlier_watches(state);
     run_in_actor([watch, state] { watch->deliver(state, /*is_stale=*/false); });
   };
+}
+
+monitor_token actor_harness::start_monitor(monitor_request request) {
+  // A probe has an instance at any time, whose id nobody checks.
+  constexpr std::uint64_t instance = 1;
+  if (request.on_attached) run_in_actor([attach = request.on_attached] { attach(instance); });
+  request.on_end = [this, on_end = request.on_end](const instance_end& how) {
+    run_in_actor([on_end, how] { on_end(how); });
+  };
+  auto running = std::make_shared<monitor_request>(std::move(request));
+  probes_.at(running->of)->monitors.push_back(running);
+  return running;
 }
 
 void actor_harness::schedule_timeout(const outcome_handler& complete,

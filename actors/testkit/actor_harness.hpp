@@ -32,7 +32,7 @@ class actor_harness final : private call_transport {
 
   /// Passes a request to the actor, and runs the actor until it is idle.
   std::shared_ptr<call_state> call(std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body,
-                                   std::chrono::milliseconds timeout, const principal& caller);
+                                   std::chrono::milliseconds timeout, const request_origin& origin);
   void advance(duration length);
   void set_job_duration(duration length);
   void set_reachable(const std::string& name, bool is_reachable);
@@ -47,6 +47,7 @@ class actor_harness final : private call_transport {
  private:
   std::shared_ptr<call_state> start_call(call_request request) override;
   void start_watch(std::shared_ptr<watch_state> watch) override;
+  monitor_token start_monitor(monitor_request request) override;
   void connect();
   caf::actor spawn_tested_actor(caf::actor_system& system, const node_ptr& node,
                                 std::shared_ptr<actor> object, const alone_options& options);

@@ -17,6 +17,7 @@
 
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/work/effect_queue.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/storage/state/ordered_overlay.hpp"
 
@@ -55,7 +56,11 @@ class observed_records final : public record_view {
     if (const auto hidden = entities::hidden_key::parse(key))
       on_put(*hidden, stored->second, is_new);
   }
-  void erase(std::string_view key) override { records_.erase(std::string{key}); }
+  void erase(std::string_view key) override {
+    const std::string erased{key};
+    records_.erase(erased);
+    if (const auto hidden = entities::hidden_key::parse(erased)) on_erase(*hidden);
+  }
   void clear() override { records_.clear(); }
   std::uint64_t size() override { return records_.size(); }
   std::uint32_t scan(std::uint32_t, scan_budget&, const record_callback& visit) override {
@@ -71,6 +76,7 @@ class observed_records final : public record_view {
   std::int64_t time_ms = 1'767'225'600'000;
   /// Is called after each write of a hidden record. `is_new` is false if the key had a record.
   std::function<void(const entities::hidden_key&, const std::string& value, bool is_new)> on_put;
+  std::function<void(const entities::hidden_key&)> on_erase;
 
  private:
   std::map<std::string, std::string, std::less<>> records_;
@@ -86,6 +92,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
       : entity(std::move(type)), key(std::move(entity_key)) {
     check_entity_key(key);
     records.on_put = std::bind_front(&partition::on_put, this);
+    records.on_erase = std::bind_front(&partition::on_erase, this);
   }
 
   // -- What the dispatcher asks of its node
@@ -206,7 +213,10 @@ class entity_harness::partition final : public entities::dispatch_environment {
       case section::effect:
         // Only a new effect starts here. start_attempt() itself queues the attempt after a failed
         // one.
-        if (is_new) deliveries_.push_back([this, name] { start_attempt(name); });
+        if (is_new) {
+          queue_of(name).put(name, *stored_message{value}, value.size(), /*arrival=*/0);
+          start_effects(queue_of(name));
+        }
         break;
       case section::timer:
       case section::procedure:
@@ -217,6 +227,24 @@ class entity_harness::partition final : public entities::dispatch_environment {
         break;
       case section::dead: describe_dead_letter(*stored_message{value}); break;
       default: break;
+    }
+  }
+
+  /// The end of an effect that runs in order lets the next one start.
+  void on_erase(const entities::hidden_key& at) {
+    if (at.section != section::effect) return;
+    queue_of(at.name).erase(at.name);
+    start_effects(queue_of(at.name));
+  }
+
+  entities::effect_queue& queue_of(std::string_view effect) {
+    return effects_[std::string{entities::effect_destination(effect)}];
+  }
+
+  void start_effects(entities::effect_queue& queue) {
+    while (const auto head = queue.front(entities::effect_line::first_attempts)) {
+      queue.hold(head->name, time_point::max());
+      deliveries_.push_back([this, name = head->name] { start_attempt(name); });
     }
   }
 
@@ -295,6 +323,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
         schema_of(sent), *entities::stored_record<capnp::AnyPointer>{sent.getBody()},
         "alone-" + std::to_string(sent.getNumber()), std::move(respond));
     shown->on_failure = std::move(fail);
+    shown->sequence_number = sent.getSequenceNumber();
 
     // Keep the request, so that a cancellation can find it by its ticket.
     if (may_be_cancelled(sent))
@@ -415,6 +444,7 @@ class entity_harness::partition final : public entities::dispatch_environment {
   /// The requests of these types that wait at a probe, by ticket. Each has the message that the
   /// probe sees, and a copy of the stored record.
   std::map<std::uint64_t, std::pair<std::shared_ptr<probed_message>, std::string>> probed_requests_;
+  std::map<std::string, entities::effect_queue> effects_;  ///< By destination.
   /// The work that takes no time, in the order in which it runs.
   std::deque<std::function<void()>> deliveries_;
   /// The scheduled_name() of each timer and procedure, by due time and then in the order of their

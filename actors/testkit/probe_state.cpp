@@ -2,6 +2,7 @@
 
 #include "runtime/core/calls/receiver_info.hpp"
 
+#include <algorithm>
 #include <stdexcept>
 #include <utility>
 
@@ -42,6 +43,18 @@ probe_state::message_ptr probe_state::take(capnp::StructSchema expected) {
                              oldest->type().getShortDisplayName().cStr()};
   messages.pop_front();
   return oldest;
+}
+
+std::size_t probe_state::monitor_count() const {
+  const auto is_running = [](const auto& each) { return !each.expired(); };
+  return static_cast<std::size_t>(std::ranges::count_if(monitors, is_running));
+}
+
+void probe_state::end_instance(const instance_end& how) {
+  if (monitor_count() == 0) throw std::logic_error{name + " has no monitor"};
+  // The callbacks may set monitors on the next instance.
+  for (const auto& each : std::exchange(monitors, {}))
+    if (const auto running = each.lock()) running->on_end(how);
 }
 
 const std::shared_ptr<probe_state>& probe_table::at(const call_address& address) {

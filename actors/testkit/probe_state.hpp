@@ -36,7 +36,8 @@ class probed_message {
 
   /// Reports a failed attempt of an effect. Set only in `alone`.
   std::function<void(const std::string& text)> on_failure;
-  bool is_cancelled = false;  ///< See probed::cancelled().
+  bool is_cancelled = false;          ///< See probed::cancelled().
+  std::uint64_t sequence_number = 0;  ///< See probed::sequence_number().
 
  private:
   capnp::StructSchema type_;
@@ -54,6 +55,8 @@ struct probe_state {
   /// Delivers a value to the watches of the tested actor, by the type id of their query, or 0.
   std::map<std::uint64_t, std::function<void(const std::string& value)>> publish = {};
   std::deque<message_ptr> messages = {};
+  /// The monitors of the tested actor, which owns them while they run.
+  std::vector<std::weak_ptr<monitor_request>> monitors = {};
   /// The automatic responders, by the Cap'n Proto type id of the message.
   std::map<std::uint64_t, shared_function<void(const message_ptr&)>> handlers = {};
 
@@ -62,6 +65,9 @@ struct probe_state {
   /// Removes and returns the oldest message. Throws std::runtime_error if there is no message, or
   /// if the oldest message does not have the type `expected`.
   message_ptr take(capnp::StructSchema expected);
+  std::size_t monitor_count() const;
+  /// Completes the running monitors. Throws std::logic_error if there is none.
+  void end_instance(const instance_end& how);
 };
 
 /// The probes of one test, by the address that each probe stands for.

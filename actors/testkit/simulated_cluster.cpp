@@ -112,6 +112,7 @@ void run_on_probe(detail::probe_state& target, const detail::handler_info& handl
         else
           rejection.emplace(content, code);
       });
+  attempt->sequence_number = run.sequence_number;
 
   // The response handler refers to this stack frame, so the probe cannot respond later.
   const auto close = kj::defer([&] { attempt->close(); });

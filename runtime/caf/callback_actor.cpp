@@ -31,6 +31,7 @@ struct callback_actor final : caf::abstract_actor {
   }
   const char* name() const override { return "understudy.handle"; }
   void force_close_mailbox() override {}
+  void exit(caf::error reason) { cleanup(std::move(reason), nullptr); }
   void setup_metrics() {}  // caf::make_actor() calls this function.
 
   std::function<void(caf_mail)> receive;
@@ -66,6 +67,7 @@ struct callback_actor final : caf::monitorable_actor {
   void enqueue(caf::mailbox_element_ptr mail, actor_loop*) override {
     receive({std::move(mail->sender), mail->mid, mail->move_content_to_message(), ctrl()});
   }
+  void exit(caf::error reason) { cleanup(std::move(reason), nullptr); }
 
   std::function<void(caf_mail)> receive;
 };
@@ -91,6 +93,11 @@ caf::actor make_callback_actor(caf::actor_system& system, std::function<void(caf
   caf::actor_config config;
   return caf::make_actor<callback_actor, caf::actor>(system.next_actor_id(), system.node(), &system,
                                                      config, std::move(f));
+}
+
+void exit_callback_actor(const caf::actor& ended, caf::error reason) {
+  static_cast<callback_actor*>(caf::actor_cast<caf::abstract_actor*>(ended))
+      ->exit(std::move(reason));
 }
 
 caf::actor keep_exception_text(caf::actor unstarted) {

@@ -23,6 +23,10 @@ struct caf_mail {
 /// shutdown: it is destroyed with its last handle.
 caf::actor make_callback_actor(caf::actor_system& system, std::function<void(caf_mail)> f);
 
+/// Ends a result of make_callback_actor() for `reason`, which notifies its monitors and links. It
+/// still passes on its messages. Does nothing the second time.
+void exit_callback_actor(const caf::actor& ended, caf::error reason);
+
 /// Puts `mail` into the mailbox of `to`. Does nothing if `to` is null. Thread-safe.
 void send_mail(const caf::strong_actor_ptr& to, caf_mail mail);
 

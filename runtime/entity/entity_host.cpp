@@ -65,9 +65,15 @@ const detail::receiver_info* entity_host::find_actor(std::string_view name) cons
   return found != actors_.end() ? &*found : nullptr;
 }
 
+const detail::receiver_info* entity_host::find_receiver(receiver_name address) const {
+  const auto* owner = find_service(address.service);
+  if (owner == nullptr) return nullptr;
+  const auto* found = owner->find(address.name);
+  return found != nullptr ? found : find_actor(address.name);
+}
+
 const detail::handler_info* entity_host::find_handler(const work_type& work) const {
-  const auto* owner = find_service(work.service);
-  const auto* receiver = owner == nullptr ? nullptr : owner->find(work.receiver);
+  const auto* receiver = find_receiver({work.service, work.receiver});
   if (receiver == nullptr) return nullptr;
 
   const bool is_answer = work.kind == work_kind::answer;
@@ -78,9 +84,8 @@ const detail::handler_info* entity_host::find_handler(const work_type& work) con
   const bool is_for_step =
       (is_answer || work.kind == work_kind::fan_out) && !receiver->steps.empty();
   if (!is_for_step) return nullptr;
-  for (const auto& service : services_)
-    for (const auto& other : service.definition.receivers())
-      if (const auto* handler = other.find(work.type)) return handler;
+  for (const auto& [class_id, other] : by_class_)
+    if (const auto* handler = other.info->find(work.type)) return handler;
   return nullptr;
 }
 

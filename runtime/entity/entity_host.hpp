@@ -111,6 +111,10 @@ class entity_host {
   const hosted_service* find_service(std::string_view name) const;
   /// Returns the plain actor `name`, or null.
   const detail::receiver_info* find_actor(std::string_view name) const;
+  /// Returns the receiver of stored work, or null: an entity type or an effect of the service, or
+  /// else a plain actor.
+  const detail::receiver_info* find_receiver(receiver_name address) const;
+  const std::vector<detail::receiver_info>& actors() const { return actors_; }
   const std::deque<hosted_service>& services() const { return services_; }
   /// Returns the handler that knows the message type of `work`, or null. An answer that only a step
   /// awaits has no handler of its own, so this is then any handler of the message.

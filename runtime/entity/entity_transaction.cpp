@@ -7,8 +7,8 @@
 // 3. commit() writes the state, and then the framework's own records.
 //
 // Terms:
-// - A *send* is a staged message to an entity, or to an *effect*, which calls an outside system. A
-//   *fan-out* is a send to every entity that the rows of a table name.
+// - A *send* is a staged message to an entity, or to an *effect*, which calls an outside system or
+//   a plain actor. A *fan-out* is a send to every entity that the rows of a table name.
 // - While the entity awaits an answer, it stores a *note* of the send (awaited_sends.hpp).
 // - A send carries the number of its step and its *position* among that step's sends, from 1. Both
 //   are 0 outside steps.
@@ -71,7 +71,7 @@ void check_outgoing(const detail::receiver_info& entity, const detail::outgoing_
     if (limits != effect_limits{} || message.due_ms != 0)
       throw std::logic_error{
           entity.name + " limits the message " + message.type.getShortDisplayName().cStr() +
-          " to an entity, but only an effect has `attempts`, `within` and `backoff`: set a timer"};
+          " to an entity, but such a send has no option except `name`: set a timer"};
   }
 }
 
@@ -89,8 +89,8 @@ void answer_as_cancelled(outbox& records, message::StoredMessage::Reader cancell
 }  // namespace
 
 std::string entity_transaction::staged_message::destination() const {
-  return std::string{to.service} + '/' +
-         (is_for_effect ? std::string{to.name} : std::to_string(partition));
+  if (is_for_effect) return destination_of_effect(to, key);
+  return std::string{to.service} + '/' + std::to_string(partition);
 }
 
 entity_transaction::entity_transaction(dispatch_environment& environment, outbox& records,
@@ -645,13 +645,7 @@ void entity_transaction::fill(const staged_message& staged,
                               message::StoredMessage::Builder sent) const {
   const auto type = staged.type.getProto().getId();
   set_address(sent.initSender(), {environment_.service_name(), entity_.name}, run_.key);
-  // A timer goes to the entity itself, and an effect has no key.
-  std::string_view receiver_key = staged.key;
-  if (staged.is_timer())
-    receiver_key = run_.key;
-  else if (staged.is_for_effect)
-    receiver_key = {};
-  set_address(sent.initReceiver(), staged.to, receiver_key);
+  set_address(sent.initReceiver(), staged.to, staged.is_timer() ? run_.key : staged.key);
   sent.setType(type);
   sent.setBody(data_of(staged.body));
 
@@ -667,6 +661,7 @@ void entity_transaction::fill(const staged_message& staged,
   // The limits of an effect, and the time of a timer.
   staged.limits.write(sent);
   if (staged.due_ms != 0) sent.setDueMillis(staged.due_ms);
+  if (staged.is_in_order) sent.setSequenceNumber(records_.next_sequence_number());
 
   // Only the first sends of a handler continue its trace, so that the trace stays readable.
   const auto position = &staged - outgoing_.data();

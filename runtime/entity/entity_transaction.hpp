@@ -91,7 +91,7 @@ class entity_transaction final : public detail::entity_actions, private step_wor
     std::string body = {};
 
     bool is_timer() const { return receiver_class == nullptr; }
-    /// Returns `SERVICE/EFFECT` or `SERVICE/PARTITION`.
+    /// Returns destination_of_effect(), or `SERVICE/PARTITION`.
     std::string destination() const;
   };
 

@@ -246,8 +246,9 @@ void handler_runner::continue_flow(const entity_run& entity,
 
 void handler_runner::skip(const entity_run& entity, message::StoredMessage::Reader pending,
                           std::string_view reason, const std::string& code) {
+  const auto due_number = stored_continuation::read(pending).due_number;
   const auto abandonment =
-      describe_abandonment(records_, entity, summary_of(entity)->getFlow(), pending.getStep());
+      describe_abandonment(records_, entity, summary_of(entity)->getFlow(), due_number);
   const auto result = transact(
       entity, {.pending = pending, .runs_no_code = true}, [&](auto& transaction, auto& run) {
         auto& flow = transaction.flow();
@@ -258,12 +259,12 @@ void handler_runner::skip(const entity_run& entity, message::StoredMessage::Read
 
         // Skip the function, if it is still due. If that was finished(), which usually replies to
         // the flow's request, close the request instead.
-        if (flow.due_number() != pending.getStep()) return;
+        if (flow.due_number() != due_number) return;
         flow.skip_due(run, std::string{reason}, code);
         if (flow.has_ended())
           transaction.requests().close(flow.outcome().request, std::string{reason});
       });
-  report_abandonment(entity, pending.getStep(), abandonment);
+  report_abandonment(entity, due_number, abandonment);
 
   // The next function runs later, since this request must run no code of the program.
   send_continuation(entity, result.due_number);

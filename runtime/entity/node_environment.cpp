@@ -8,6 +8,7 @@
 // If the request is never committed, drop_old_reports() eventually frees them.
 #include "runtime/entity/node_environment.hpp"
 
+#include "runtime/config_file/node_validator.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/crashes/parking.hpp"
@@ -103,6 +104,23 @@ void drop_old_reports(const entity_host& host) {
   }
 }
 
+located_receiver locate_class(const entity_host& host, const char* class_id) try {
+  return host.locate(class_id);
+} catch (const rejected& unregistered) {
+  throw std::logic_error{unregistered.what()};  // A bug of the program, not a business rule.
+}
+
+/// Throws unless `node` is empty, or could name an instance of `actor`. The node need not exist
+/// yet, because this node may not have heard of a new one.
+void check_node_of_actor(const detail::receiver_info& actor, const std::string& node) {
+  if (node.empty()) return;
+  if (actor.is_singleton)
+    throw std::logic_error{detail::actor_address_error(actor.name, actor.class_id, true)};
+  if (!is_valid_node_name(node))
+    throw rejected{"cannot send to " + actor.name + " on " + quote_key(node) +
+                   ", which is not the name of a node"};
+}
+
 }  // namespace
 
 dispatch_limits node_environment::limits() const {
@@ -117,11 +135,13 @@ const detail::receiver_info* node_environment::find_entity(std::string_view name
   return found != nullptr && found->kind == detail::receiver_kind::entity ? found : nullptr;
 }
 
-receiver_name node_environment::locate(const detail::outgoing_message& message) try {
-  const auto found = host_.locate(message.receiver_class);
-  return {found.service->name(), found.info->name};
-} catch (const rejected& unregistered) {
-  throw std::logic_error{unregistered.what()};  // A bug of the program, not a business rule.
+receiver_name node_environment::locate(const detail::outgoing_message& message) {
+  const auto found = locate_class(host_, message.receiver_class);
+  if (found.service != nullptr) return {found.service->name(), found.info->name};
+
+  // A plain actor has no service, and counts as an effect of the sender's.
+  check_node_of_actor(*found.info, message.key);
+  return {owner_.name(), found.info->name};
 }
 
 std::optional<std::uint32_t> node_environment::partition_of(receiver_name entity,

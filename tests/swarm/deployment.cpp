@@ -127,6 +127,7 @@ deployment::deployment(const scenario& plan)
   actors.world = &world_;
   actors.has_porters = foreign_actors_.has_porters = plan.actors.has_porters;
   actors.has_coroutine_steps = plan.actors.has_coroutine_steps;
+  actors.has_exports = foreign_actors_.has_exports = plan.actors.exports > 0;
   actors.has_connections = plan.actors.connections > 0;
   addresses.attach(world_);
   add_checks();

@@ -5,6 +5,7 @@
 #include "runtime/simulation/simulate_work.hpp"
 #include "tests/swarm/application.hpp"
 #include "tests/swarm/connection_trial.hpp"
+#include "tests/swarm/export_trial.hpp"
 #include "tests/swarm/porter.hpp"
 
 #include <fmt/format.h>
@@ -291,6 +292,7 @@ void add_plain_actors(app& application, const cluster_config& config, actor_ledg
   application.actors.push_back(on_each_node<deputy>("deputy", "deputy", &ledger));
   application.actors.push_back(on_one_node<chief>("chief", "chief", &ledger));
   if (ledger.has_connections) add_line_actors(application, ledger);
+  if (ledger.has_exports) add_exporter(application, config, ledger);
   if (ledger.has_porters)
     application.actors.push_back(
         on_each_node<porter>("porter", relay_chores, caf_context{}, &ledger));

@@ -88,6 +88,28 @@ struct burst_call {
   std::vector<handler_start> starts = {};  ///< Only for a plain actor.
 };
 
+/// What the receivers have seen of one Export (export_trial.hpp).
+struct export_trace {
+  std::string stream = {};  ///< The sender and the receiver.
+  std::uint64_t position = 0;
+  std::set<std::string> ids = {};
+  std::set<std::uint64_t> numbers = {};
+  int attempts = 0;
+  std::optional<std::uint64_t> first_turn = {};  ///< See actor_ledger::turn_count.
+  std::uint64_t concluding_turn = UINT64_MAX;    ///< Of the first attempt that could end the send.
+  bool has_deadline = false;
+};
+
+/// One monitor of a clerk (monitor_trial.hpp).
+struct monitor_trace {
+  std::string host;  ///< The worker's node, or empty for the chief.
+  duration set_at{};
+  std::optional<std::size_t> watcher = {};        ///< The life of the clerk, once it has set it.
+  std::optional<std::size_t> registered_at = {};  ///< The life that has received the Register.
+  std::vector<std::pair<duration, end_reason>> completions = {};
+  bool is_cancelled = false;
+};
+
 struct actor_ledger {
   /// Null if the actors record nothing.
   simulation* world = nullptr;
@@ -96,6 +118,9 @@ struct actor_ledger {
   bool has_porters = false;
   bool has_connections = false;
   bool has_coroutine_steps = false;
+  bool has_exports = false;
+  std::map<std::uint64_t, export_trace> exports;
+  std::deque<monitor_trace> monitors;
   struct command_counts {
     int deliveries = 0;
     int runs = 0;
@@ -144,7 +169,8 @@ class recorded_actor : public actor {
 class chore_actor : public recorded_actor {
  public:
   using requests = list<Chore>;
-  using messages = list<Job>;
+  using messages = list<Job, Export, Register>;
+  static constexpr bool in_order = true;
   using recorded_actor::recorded_actor;
   /// Takes several steps if the ledger has `has_coroutine_steps`, and so does stop().
   coroutine<> start();
@@ -153,6 +179,8 @@ class chore_actor : public recorded_actor {
   coroutine<> on(Chore::Reader chore, responder<Total> caller);
   /// Handles a burst_call.
   void on(Job::Reader job, responder<Total> caller);
+  coroutine<> on(Export::Reader sent);
+  void on(Register::Reader monitored);
 
  private:
   /// Waits for a call, a pause and a job. Returns the id of `chore`, or ends as the chore asks.
@@ -184,16 +212,20 @@ struct chief : chore_actor {
 
 class clerk : public recorded_actor {
  public:
-  using messages = list<Idle, Haul>;
+  using messages = list<Idle, Haul, SetMonitor, CancelMonitor>;
   using recorded_actor::recorded_actor;
   void start();
   void on(Idle::Reader idle, responder<Total> caller);
   /// Sends the burst_calls with these ids.
   void on(Haul::Reader burst);
+  void on(SetMonitor::Reader planned);
+  void on(CancelMonitor::Reader planned);
 
  private:
   call_result<Total> send(const burst_call& planned);
   void record_change(const std::set<std::string>& reachable);
+
+  std::map<std::uint64_t, monitor_handle> monitors_;
 };
 
 /// Returns true if the timeline's `message` reports the restart of an actor other than these.

@@ -151,7 +151,7 @@ void draw_own_tables(scenario& plan, choices& draw) {
   }
 }
 
-actor_plan draw_actor_plan(choices& draw) {
+actor_plan draw_actor_plan(const cluster_config& config, choices& draw) {
   actor_plan plan{.calls = draw.pick("chores", 40, {0, 10, 200}),
                   .acts = {},
                   .has_long_timeouts = draw.on("long_timeouts"),
@@ -170,6 +170,12 @@ actor_plan draw_actor_plan(choices& draw) {
        {"calls", "worker_fails", "chief_fails", "chief_fails_everywhere", "worker_lost",
         "chief_lost", "worker_overloaded", "chief_overloaded"})
     if (draw.on("drill." + each, each == "calls" ? 0.6 : 0.2)) plan.drills.push_back(each);
+
+  plan.monitors = draw.pick("monitors", 0, {5, 60}, 0.7);
+  if (const auto* shop = config.find_service("shop");
+      shop != nullptr && shop->replication == replication_pattern::leader_follower)
+    plan.exports = draw.pick("exports", 0, {20, 150}, 0.8);
+  plan.parks_export = plan.exports > 0 && draw.on("parked_export", 0.3);
   return plan;
 }
 
@@ -231,7 +237,7 @@ scenario draw_scenario(choices& draw) {
   plan.requests = draw.pick("requests", 300, {0, 20, 800, 800, 2000});
   plan.load = draw.pick("load", 0.0, {0.1, 0.3, 1.0, 3.0});
   plan.burst = draw.pick("burst", 1, {5, 30, 200}, 0.4);
-  if (config.find_singleton("chief")) plan.actors = draw_actor_plan(draw);
+  if (config.find_singleton("chief")) plan.actors = draw_actor_plan(config, draw);
   if (draw.on("faults", 0.8)) draw_faults(plan, draw);
   if (draw.on("damaged_files", 0.3)) draw_damaged_files(plan, draw);
   if (draw.on("absence", 0.25)) draw_absence(plan, config, draw);
@@ -283,6 +289,9 @@ std::string to_string(const scenario& plan) {
                                         : "",
                       plan.starts_early ? ", early start" : "");
   if (plan.file.shared.contains("singleton.chief")) text += describe_actors(plan.actors);
+  if (plan.actors.exports + plan.actors.monitors > 0)
+    text +=
+        fmt::format("{} ordered sends, {} monitors\n", plan.actors.exports, plan.actors.monitors);
   if (plan.has_scarce_log_memory) text += "the logs have little memory\n";
   if (plan.has_restless_clocks) text += "the clocks advance with each reading\n";
   if (plan.slow_leader) text += "first, a leader has " + to_string(*plan.slow_leader) + "\n";

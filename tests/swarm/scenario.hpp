@@ -48,6 +48,9 @@ struct actor_plan {
   int crashes = 0;        ///< The number of faults of the kind `crash_actor`.
   int broken_starts = 0;  ///< The number of periods in which start() throws.
   names drills;
+  int exports = 0;            ///< The number of ordered sends (export_trial.hpp).
+  bool parks_export = false;  ///< True if one of them finally crashes a node.
+  int monitors = 0;           ///< See monitor_trial.hpp.
 };
 
 struct scenario {

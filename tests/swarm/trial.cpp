@@ -9,7 +9,9 @@
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/crash_drills.hpp"
 #include "tests/swarm/effect_turns.hpp"
+#include "tests/swarm/export_trial.hpp"
 #include "tests/swarm/majority.hpp"
+#include "tests/swarm/monitor_trial.hpp"
 #include "tests/swarm/probes.hpp"
 #include "tests/swarm/rollback_drill.hpp"
 #include "tests/swarm/slow_nodes.hpp"
@@ -90,7 +92,9 @@ class trial {
         cluster_(plan),
         clients_(cluster_, plan, record_),
         admin_(cluster_),
-        actors_(cluster_, plan) {
+        actors_(cluster_, plan),
+        exports_(cluster_, plan),
+        monitors_(cluster_, plan) {
     if (plan.backups_freeze) admin_.freeze_for_backups(record_);
   }
 
@@ -112,6 +116,8 @@ class trial {
       repeat_pending_retry(cluster_);
     require_progress(cluster_, admin_, "progress", backlog() + copy_time());
     if (actors_.finish(timeout_of(cluster_))) require_progress(cluster_, admin_, "progress");
+    require("exports", exports_.audit());
+    require("monitors", monitors_.finish(timeout_of(cluster_)));
     check_truth();
     check_safety();
     require("memory", find_overdraft(cluster_, timeout_of(cluster_)));
@@ -206,6 +212,7 @@ class trial {
       require(check, problem);
       require_progress(cluster_, admin_, check);
     };
+    if (plan_.actors.parks_export) conclude("parked send", exports_.drill_parked_send(limit));
     if (plan_.adds_singleton) conclude("new singleton", find_unstarted_singleton(cluster_, limit));
     if (plan_.repeats_poison)
       conclude("poison", find_spreading_poison(cluster_, draw.stream("poison")));
@@ -244,6 +251,8 @@ class trial {
       ballast.set(ballast.limit() - ballast.limit() / 16 - 6000);
     }
     clients_.start_load();
+    exports_.start_storm();
+    monitors_.start_storm();
     actors_.start_storm(plan_.faults.empty() && plan_.commands.empty() && plan_.load == 0 &&
                         !plan_.has_habit("slow_handlers") && !plan_.starts_early);
     for (const auto& each : plan_.faults) {
@@ -542,6 +551,7 @@ class trial {
     require("restore", admin.restore(backup));
     require_progress(*restored_, admin, "restore", backlog());
     require("restore", audit_restored_tallies(record_, cluster_, *restored_, backup.started_at));
+    require("restore", exports_.audit_restored(*restored_));
     if (backup.history) require("restore", audit_frozen_jobs(backup.history->jobs));
     cluster_.stats.mark(check::restore);
   }
@@ -576,6 +586,8 @@ class trial {
   workload clients_;
   cluster_operator admin_;
   actor_trial actors_;
+  export_trial exports_;
+  monitor_trial monitors_;
   std::optional<deployment> restored_;
   std::optional<deployment> copies_;
 };

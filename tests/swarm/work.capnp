@@ -93,3 +93,22 @@ struct Chore {
   }
 }
 struct Idle { millis @0 :UInt32; }
+
+# See export_trial.hpp.
+struct Exporter { sent @0 :UInt64; }
+struct Export {
+  id @0 :UInt64;
+  target @1 :Target;
+  host @2 :Text;  # Only for a worker.
+  ending @3 :Ending;
+  sender @4 :Text;       # The exporter sets these two fields.
+  position @5 :UInt64;
+
+  enum Target { effect @0; chief @1; worker @2; anyDeputy @3; }
+  enum Ending { succeed @0; reject @1; unavailableOnce @2; throwOnce @3; slow @4; abortOnce @5; }
+}
+
+# See monitor_trial.hpp.
+struct SetMonitor { id @0 :UInt64; }
+struct CancelMonitor { id @0 :UInt64; }
+struct Register { id @0 :UInt64; }

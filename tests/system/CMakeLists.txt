@@ -15,6 +15,8 @@ understudy_test_program(versioned_bank SOURCES upgrade/versioned_bank_main.cpp
 understudy_test_program(configured SOURCES operator/configured_main.cpp LINK understudy::app test_support)
 understudy_schemas(TARGET releases_schemas FILES upgrade/releases.capnp)
 understudy_test_program(releases SOURCES upgrade/releases_main.cpp LINK understudy::app releases_schemas test_schemas)
+understudy_schemas(TARGET export_schemas FILES export/export.capnp)
+understudy_test_program(order_export SOURCES export/export_main.cpp LINK understudy::app export_schemas pq)
 
 understudy_test(system_test LABEL cluster FOLDERS actors commands elastic limits namespaces replication security storage upgrade
                 LINK understudy::client counter_schemas tally_schemas
@@ -66,6 +68,8 @@ understudy_test_run(operator_commands LABEL cluster COMMAND ${CMAKE_CURRENT_SOUR
 understudy_test_run(flow_repair LABEL cluster
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/repair_test.py $<TARGET_FILE:orders> $<TARGET_FILE:flows>)
 understudy_test_run(order_traces LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/orders/traces_test.py $<TARGET_FILE:orders>)
+understudy_test_run(postgres_export LABEL cluster COST 30
+                    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/export/export_test.py $<TARGET_FILE:order_export>)
 understudy_test_run(release_checks LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/upgrade/releases_test.py $<TARGET_FILE:releases>)
 set(operator ${CMAKE_CURRENT_SOURCE_DIR}/operator)
 understudy_test_run(bad_values LABEL cluster COMMAND ${operator}/bad_value_test.py $<TARGET_FILE:configured>)

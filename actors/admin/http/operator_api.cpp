@@ -493,8 +493,7 @@ class operator_call {
 
   /// Returns the receiver that the path names, or null if the program lacks it.
   const detail::receiver_info* find_receiver() const {
-    const auto* owner = host_.find_service(call_.names[0]);
-    return owner == nullptr ? nullptr : owner->find(call_.names[1]);
+    return host_.find_receiver({call_.names[0], call_.names[1]});
   }
 
   const detail::receiver_info& find_entity() const {
@@ -554,12 +553,15 @@ class operator_call {
 
     // The receiver's own handler wins over the first type with this name elsewhere.
     const bool has_steps = receiver != nullptr && !receiver->steps.empty();
-    for (const auto& service : host_.services())
-      for (const auto& each : service.definition.receivers())
+    const auto search = [&](const std::vector<detail::receiver_info>& receivers) {
+      for (const auto& each : receivers)
         for (const auto& handler : each.handlers) {
           if (handler.name() != name) continue;
           if (&each == receiver || (id == 0 && has_steps)) id = handler.type();
         }
+    };
+    for (const auto& service : host_.services()) search(service.definition.receivers());
+    search(host_.actors());
     if (id != 0) return id;
     throw unknown_name{"the receiver has no message type " + name +
                        "; `pending list` shows the types, or their ids as @0x..."};
@@ -627,7 +629,7 @@ class operator_call {
   }
 
   void retry_effects() const {
-    if (const auto* found = find_receiver(); found && found->kind != detail::receiver_kind::effect)
+    if (const auto* found = find_receiver(); found && found->kind == detail::receiver_kind::entity)
       throw rejected{found->name +
                      " is an entity type, and only effects are retried; name an effect that "
                      "`pending list` shows"};

@@ -8,6 +8,7 @@
 #include "actors/application/calls/actor_proxy.hpp"
 
 #include "actors/application/calls/execution_table.hpp"
+#include "actors/application/calls/monitor_table.hpp"
 #include "actors/application/calls/outgoing_calls.hpp"
 #include "messages/text.hpp"
 #include "runtime/core/timer.hpp"
@@ -57,8 +58,11 @@ answer_source read_answer_source(message::ActorReply::Reader reply) {
 
 class actor_proxy final : public node_actor {
  public:
-  actor_proxy(caf::actor_config& config, node_ptr context, std::vector<proxied_actor> actors)
-      : node_actor(config, std::move(context)), actors_(std::move(actors)) {
+  actor_proxy(caf::actor_config& config, node_ptr context, std::vector<proxied_actor> actors,
+              std::shared_ptr<ending_notices> notices)
+      : node_actor(config, std::move(context)),
+        actors_(std::move(actors)),
+        notices_(std::move(notices)) {
     run_in_slices();
     register_as(actor_proxy_key());
     // The HTTP threads address a plain actor like a service, by the key of its gateway.
@@ -73,6 +77,7 @@ class actor_proxy final : public node_actor {
     post(node().registry->find(monitor_key()),
          watch_nodes{.watcher = handle(),
                      .on_change = [this](const auto& change) { on_node_status(change); }});
+    send_notices();
     const local_handlers handlers{[this](const execute_batch& batch) { execute(batch); },
                                   [this](const instance_changed& change) { broadcast(change); },
                                   [this](const cancel_call& call) { calls_->cancel(call.caller); }};
@@ -89,7 +94,11 @@ class actor_proxy final : public node_actor {
                send_empty<message::ActorFlushed>(from.node);
              }),
              on<message::ActorFlushed>(
-                 [this](auto, const understudy::sender& from) { stop_awaiting(from.node); })}},
+                 [this](auto, const understudy::sender& from) { stop_awaiting(from.node); }),
+             on<message::InstanceEnded>(std::bind_front(&actor_proxy::on_notice, this)),
+             on<message::InstanceEndedAck>([this](auto ack, const understudy::sender& from) {
+               notices_->acknowledge(ack.getInstance(), from.node);
+             })}},
         handlers);
   }
 
@@ -105,6 +114,7 @@ class actor_proxy final : public node_actor {
     // nothing.
     calls_->abandon();
     calls_.reset();
+    monitors_.abandon();
     executions_.expire(time_point::max());
   }
 
@@ -129,6 +139,37 @@ class actor_proxy final : public node_actor {
     schedule_expiry();
   }
 
+  detail::monitor_token start_monitor(const std::string& actor, execute_request&& attach,
+                                      detail::monitor_request monitor) {
+    const auto id = monitors_.add(actor, std::move(monitor));
+    if (!id) return nullptr;
+    attach.type = capnp::typeId<message::AttachMonitor>();
+    attach.body = std::make_shared<detail::call_body>();
+    attach.body->initRoot<message::AttachMonitor>();
+    attach.callback = [this, id](call_outcome&& outcome) {
+      monitors_.on_attach_outcome(*id, outcome);
+    };
+    start_call(actor, std::move(attach));
+    return {nullptr, [proxy = handle(), id](void*) { of(proxy).monitors_.remove(*id); }};
+  }
+
+  ending_notices& notices() { return *notices_; }
+
+  /// Sends the notices of ended instances, until each node has acknowledged them or was removed.
+  void send_notices() {
+    // Iterate over a copy, because an acknowledgement changes the notices.
+    for (const auto due = notices_->due(); const auto& [instance, notice] : due)
+      for (const auto to : notice.nodes) {
+        if (to == node().id) monitors_.on_instance_ended(instance, notice.end);
+        if (to == node().id || !node().has_node(to))
+          notices_->acknowledge(instance, to);
+        else
+          send_notice(to, instance, notice.end);
+      }
+    if (notices_->due().empty()) return;
+    notice_timer_.restart(*this, node().timing.heartbeat_timeout, [this] { send_notices(); });
+  }
+
  private:
   bool is_member(node_id other) const { return other == node().id || node().has_node(other); }
 
@@ -148,6 +189,7 @@ class actor_proxy final : public node_actor {
 
   void on_node_status(const node_status_changed& change) {
     calls_->on_node_status(change);
+    monitors_.on_node_status(change);
     // A shutdown must not wait for a node that will not answer its ActorFlush.
     if (change.state == node_state::suspected || change.cause == status_cause::removal)
       stop_awaiting(change.node);
@@ -171,6 +213,19 @@ class actor_proxy final : public node_actor {
                                   .epoch = from.epoch,
                                   .is_starting = location.getIsStarting()};
     calls_->on_location(location.getActor().cStr(), instance, location.getLive());
+    if (location.getLive()) monitors_.on_location(location.getActor().cStr(), from.epoch);
+  }
+
+  void on_notice(message::InstanceEnded::Reader notice, const understudy::sender& from) {
+    if (!is_member(from.node)) return;
+    const auto reason = notice.getHasFailed() ? end_reason::failed : end_reason::stopped;
+    monitors_.on_instance_ended(notice.getInstance(), {reason, notice.getText()});
+
+    // A further monitor may have attached to that instance (monitor_table.hpp).
+    if (calls_->has_sent(capnp::typeId<message::AttachMonitor>(), from.node)) return;
+    const auto fill = [&](auto ack) { ack.setInstance(notice.getInstance()); };
+    (void)node().send(from.node,
+                      make_frame<message::InstanceEndedAck>(proxy_envelope(node()), fill));
   }
 
   /// Ends a shutdown once nothing is pending. The quit is deferred, so that the tasks that the last
@@ -282,6 +337,15 @@ class actor_proxy final : public node_actor {
         to, make_frame<message::ActorLocation>(proxy_envelope(node(), instance.epoch), fill));
   }
 
+  void send_notice(node_id to, std::uint64_t instance, const instance_end& how) {
+    const auto fill = [&](message::InstanceEnded::Builder out) {
+      out.setInstance(instance);
+      out.setHasFailed(how.reason == end_reason::failed);
+      out.setText(how.text);
+    };
+    (void)node().send(to, make_frame<message::InstanceEnded>(proxy_envelope(node()), fill));
+  }
+
   /// Tells the callers on this node and on all others that an instance has started or ended.
   void broadcast(const instance_changed& change) {
     is_starting_[change.actor] = change.is_starting;
@@ -290,6 +354,7 @@ class actor_proxy final : public node_actor {
                                   .epoch = change.epoch,
                                   .is_starting = change.is_starting};
     calls_->on_location(change.actor, instance, change.is_live);
+    if (change.is_live) monitors_.on_location(change.actor, change.epoch);
     for (const auto view = node().view(); const auto& each : view->nodes)
       if (each.id != node().id) send_location(each.id, change);
   }
@@ -303,6 +368,9 @@ class actor_proxy final : public node_actor {
   }
 
   std::vector<proxied_actor> actors_;
+  std::shared_ptr<ending_notices> notices_;
+  timer notice_timer_;
+  monitor_table monitors_{*this};
   std::optional<outgoing_calls> calls_{std::in_place, *this, actors_,
                                        [this] { quit_if_drained(); }};
   execution_table executions_{node().ports.random->next(), memory_account_of(&node())};
@@ -333,9 +401,27 @@ void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
   actor_proxy::of(proxy).end_request(attempt, std::move(outcome), source);
 }
 
+detail::monitor_token start_actor_monitor(const caf::actor& proxy, const std::string& actor,
+                                          execute_request&& attach,
+                                          detail::monitor_request monitor) {
+  return actor_proxy::of(proxy).start_monitor(actor, std::move(attach), std::move(monitor));
+}
+
+void add_monitoring_node(const caf::actor& proxy, std::uint64_t instance, node_id from) {
+  actor_proxy::of(proxy).notices().attach(instance, from);
+}
+
+void report_instance_end(const caf::actor& proxy, std::uint64_t instance, instance_end how) {
+  // If the proxy has ended, it drops the task, and its successor sends the notice when it starts.
+  auto& target = actor_proxy::of(proxy);
+  target.notices().end(instance, std::move(how));
+  post(proxy, task{[&target] { target.send_notices(); }});
+}
+
 caf::actor spawn_actor_proxy(caf::actor_system& system, const node_ptr& node,
-                             std::vector<proxied_actor> actors) {
-  return system.spawn<actor_proxy>(node, std::move(actors));
+                             std::vector<proxied_actor> actors,
+                             std::shared_ptr<ending_notices> notices) {
+  return system.spawn<actor_proxy>(node, std::move(actors), std::move(notices));
 }
 
 }  // namespace understudy

@@ -12,6 +12,7 @@
 /// The caller's side is outgoing_calls, and the receiver's side is execution_table.
 /// The placement only decides which instance actor_locator selects. For a call to any instance of
 /// an actor on each node, instance_pool selects it, and may repeat an idempotent call.
+/// The two sides of monitors are monitor_table and ending_notices.
 ///
 /// The proxy is also the gateway of each plain actor, and so receives execute_batch from the HTTP
 /// threads. It announces the node's instances with ActorLocation, and answers ActorQuery. On a
@@ -19,6 +20,7 @@
 /// also exchanges ActorFlush and ActorFlushed with the nodes that have chosen its instances. Their
 /// last requests are thus returned, and go to another instance instead of ending as unknown.
 
+#include "actors/application/calls/ending_notices.hpp"
 #include "actors/client/gateway.hpp"
 #include "runtime/core/config/singleton_config.hpp"
 #include "runtime/node/node_actor.hpp"
@@ -53,8 +55,21 @@ actor_key plain_actor_key(const std::string& name);
 /// callback runs exactly once, on the event loop but in any actor, and so must only post a message.
 void start_actor_call(const caf::actor& proxy, const std::string& actor, execute_request&& request);
 
-/// Spawns the proxy for `actors`. If the node has a heartbeat monitor, it must be running.
-caf::actor spawn_actor_proxy(caf::actor_system& system, const node_ptr& node,
-                             std::vector<proxied_actor> actors);
+/// Makes `proxy` set a monitor on an instance of `actor`. `attach` has the `node`, the `order` and
+/// the `port` of the call that finds the instance. Call on the event loop. The monitor's functions
+/// run there too, but in any actor, and so must only post a message.
+detail::monitor_token start_actor_monitor(const caf::actor& proxy, const std::string& actor,
+                                          execute_request&& attach,
+                                          detail::monitor_request monitor);
+/// Tells `proxy` that a monitor on the node `from` has attached to the local `instance`.
+void add_monitoring_node(const caf::actor& proxy, std::uint64_t instance, node_id from);
+/// Makes `proxy`, or its successor, tell those nodes of the end of `instance`.
+void report_instance_end(const caf::actor& proxy, std::uint64_t instance, instance_end how);
+
+/// Spawns the proxy for `actors`. If the node has a heartbeat monitor, it must be running. A proxy
+/// that replaces another one must get the same `notices`.
+caf::actor spawn_actor_proxy(
+    caf::actor_system& system, const node_ptr& node, std::vector<proxied_actor> actors,
+    std::shared_ptr<ending_notices> notices = std::make_shared<ending_notices>());
 
 }  // namespace understudy

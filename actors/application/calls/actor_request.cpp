@@ -1,5 +1,6 @@
 #include "actors/application/calls/actor_request.hpp"
 
+#include "actors/client/gateway.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/service/execute.hpp"
@@ -16,21 +17,26 @@ namespace {
 constexpr const char* failed_actor_text =
     "the actor has failed before replying; the log of its node has the cause";
 
+detail::shared_origin share_origin(detail::request_origin origin) {
+  return std::make_shared<const detail::request_origin>(std::move(origin));
+}
+
 }  // namespace
 
 actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
-                             time_point deadline, std::uint64_t type,
-                             std::shared_ptr<capnp::MessageBuilder> body, std::uint32_t user,
-                             sender_id sender, const std::optional<principal>& caller)
+                             time_point deadline, const execute_request& call)
     : proxy_(std::move(proxy)),
       attempt_(attempt),
       deadline_(deadline),
-      type_(type),
-      user_(user),
-      sender_(sender),
-      body_{body->getRoot<capnp::AnyPointer>().asReader(), std::move(body)},
+      type_(call.type),
+      user_(call.flow.user),
+      sender_(call.flow.sender),
+      origin_(call.send),
+      instance_(call.instance),
+      body_{call.body->getRoot<capnp::AnyPointer>().asReader(), call.body},
       arrived_at_(now) {
-  if (caller) caller_ = std::make_shared<const principal>(principal{caller->name, caller->groups});
+  if (const auto& caller = call.options.on_behalf_of)
+    origin_ = share_origin({.caller = {caller->name, caller->groups}});
 }
 
 actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
@@ -45,8 +51,10 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
   type_ = request.getType();
   user_ = request.getUser();
   sender_ = sender_id{request.getSender()};
-  if (request.hasCaller())
-    caller_ = std::make_shared<const principal>(entities::read_caller(request.getCaller()));
+  instance_ = request.getInstance();
+  if (request.hasCaller() || request.hasSendId())
+    origin_ = share_origin({entities::read_caller(request.getCaller()), request.getSendId(),
+                            request.getSequenceNumber()});
   body_ = {request.getBody(), std::move(opened)};
 }
 

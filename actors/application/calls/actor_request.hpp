@@ -24,6 +24,8 @@
 
 namespace understudy {
 
+struct execute_request;
+
 /// Identifies one attempt to execute a call. See message::ActorRequest.
 struct attempt_id {
   node_id node;             ///< The caller's node.
@@ -53,8 +55,7 @@ class actor_request final : public detail::running_request {
 
   /// Creates the request of a caller on this node.
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
-                std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body, std::uint32_t user,
-                sender_id sender, const std::optional<principal>& caller);
+                const execute_request& call);
   /// Creates the request in the ActorRequest frame `received`.
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
                 frame received);
@@ -65,7 +66,11 @@ class actor_request final : public detail::running_request {
   /// Returns the request_source::user of an outside client, or 0 for an actor.
   std::uint32_t user() const { return user_; }
   sender_id sender() const { return sender_; }
-  const shared_principal& caller() const { return caller_; }
+  const detail::shared_origin& origin() const { return origin_; }
+  /// See execute_request::instance.
+  std::uint64_t instance() const { return instance_; }
+  /// Returns the proxy that has delivered the request, which must be open.
+  const caf::actor& proxy() const { return proxy_; }
   /// Returns the size of the received frame, or 0 for a local call, which outgoing_calls counts.
   std::size_t frame_bytes() const { return frame_bytes_; }
   /// Returns the time at which the caller stops waiting.
@@ -108,7 +113,8 @@ class actor_request final : public detail::running_request {
   std::uint64_t type_;
   std::uint32_t user_;
   sender_id sender_;
-  shared_principal caller_;
+  detail::shared_origin origin_;
+  std::uint64_t instance_;
   std::size_t frame_bytes_ = 0;
   request_body body_;
   std::function<void()> on_end_;

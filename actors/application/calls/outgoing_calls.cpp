@@ -199,9 +199,7 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
       proxy_.handle(),
       attempt_id{node().id, start_, waiting.slot, last_number_, waiting.request.order,
                  waiting.previous_attempt()},
-      now, std::min(deadline_of(waiting), waiting.cancelled_at), waiting.request.type,
-      waiting.request.body, waiting.request.flow.user, waiting.request.flow.sender,
-      waiting.request.options.on_behalf_of);
+      now, std::min(deadline_of(waiting), waiting.cancelled_at), waiting.request);
   if (request->user() != 0) waiting.sent->local = request;
   post(node().registry->find(waiting.to.key), actor_delivery{std::move(request)});
 }
@@ -229,6 +227,11 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     out.setType(pending.request.type);
     if (const auto& caller = pending.request.options.on_behalf_of)
       entities::write_caller(out.initCaller(), *caller);
+    if (const auto& send = pending.request.send) {
+      out.setSendId(send->send_id);
+      out.setSequenceNumber(send->sequence_number);
+    }
+    out.setInstance(pending.request.instance);
     if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
   };
   auto head = proxy_envelope(node());
@@ -387,6 +390,12 @@ void outgoing_calls::on_node_status(const node_status_changed& change) {
     if (each && each->sent && each->sent->instance.node == change.node)
       on_instance_lost(*each, each->to.name + " has not replied, and its node " +
                                   node().name_of(change.node) + " " + change.reason);
+}
+
+bool outgoing_calls::has_sent(std::uint64_t type, node_id to) const {
+  return std::ranges::any_of(slots_, [&](const std::optional<call>& each) {
+    return each && each->request.type == type && each->sent && each->sent->instance.node == to;
+  });
 }
 
 void outgoing_calls::stop() {
@@ -567,8 +576,9 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
 /// little earlier, so that it is rejected, and its caller can retry it safely. The margin is a
 /// tenth of its timeout, or of the usual timeout if that is shorter.
 time_point outgoing_calls::last_send_time(const call& pending) const {
-  const auto end = pending.started_at + pending.timeout;
-  return end - std::min<duration>(pending.timeout, node().timing.request_timeout) / 10;
+  const auto usual = std::min<duration>(pending.timeout, node().timing.request_timeout);
+  const auto end = pending.started_at + (pending.request.send ? usual : pending.timeout);
+  return end - usual / 10;
 }
 
 time_point outgoing_calls::deadline_of(const call& pending) const {
@@ -593,10 +603,12 @@ bool outgoing_calls::has_moved_away(call& pending, time_point now) {
 void outgoing_calls::time_out(call& pending) {
   using message::Reason;
   const auto timeout = std::to_string(pending.timeout / std::chrono::milliseconds{1}) + " ms";
-  if (!pending.sent)
-    return fail(pending, pending.to.singleton ? Reason::NO_LEADER : Reason::UNREACHABLE,
-                "request timed out: " + describe_receiver(pending) +
-                    " has no running instance within reach, and too little is left of " + timeout);
+  if (!pending.sent) {
+    auto text = describe_receiver(pending) + " has no running instance within reach";
+    if (!pending.request.send)
+      text = "request timed out: " + text + ", and too little is left of " + timeout;
+    return fail(pending, pending.to.singleton ? Reason::NO_LEADER : Reason::UNREACHABLE, text);
+  }
   call_outcome silence{
       outcome_kind::unknown, Reason::TIMED_OUT,
       "request timed out after " + timeout + ": " + describe_receiver(pending) + " did not reply"};
@@ -637,9 +649,9 @@ void outgoing_calls::check(call& pending, time_point now, std::set<node_id>& wan
                 describe_receiver(pending) + " was replaced before it replied");
   // A silent node may still reply, so the call stays there while it has nowhere else to go.
   const bool is_stranded = pending.spread && pending.to.pool->is_unreachable(at);
-  if (is_stranded && may_repeat(pending, now) &&
-      pending.to.pool->has_candidate(*pending.spread, now))
-    return repeat(pending, now);
+  const bool may_leave = is_stranded && (pending.request.send || may_repeat(pending, now));
+  if (may_leave && pending.to.pool->has_candidate(*pending.spread, now))
+    return on_instance_lost(pending, describe_receiver(pending) + " is no longer reachable");
   // The request or its reply may have been lost.
   if (now >= pending.sent->resend_at) transmit(pending, now);
 }

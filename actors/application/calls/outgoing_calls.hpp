@@ -58,6 +58,8 @@ class outgoing_calls {
   /// Ends all calls, because the proxy terminates.
   void abandon();
 
+  /// Returns true if a call of `type` waits for the answer of the node `to`.
+  bool has_sent(std::uint64_t type, node_id to) const;
   std::size_t size() const { return slots_.size() - free_slots_.size(); }
 
  private:

@@ -27,6 +27,8 @@ class attempt_trace final : public http_transport {
   attempt_trace(const node_context& node, const trace_context& parent, std::uint32_t number);
 
   http::response exchange(const http::request& request, std::stop_token stop) override;
+  /// Returns the header under which the call of a plain actor continues this span.
+  std::string traceparent() const { return own_.traceparent(); }
 
   /// Reports the attempt of `effect`, which took `length`, and its requests. `type` is the name of
   /// the effect's message type.

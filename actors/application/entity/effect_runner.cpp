@@ -2,13 +2,14 @@
 //
 // 1. start_due() and claim_permit() take the effect from its queue, and give it a permit.
 // 2. fetch() reads its committed record.
-// 3. run() checks whether it may start, and runs attempt::run() on a thread of its own.
+// 3. run() checks whether it may start. run_on_thread() then runs an effect's handler, or
+//    call_actor() calls a plain actor.
 // 4. on_attempt() commits the result with finish(), or the failure with retry().
 // 5. release() frees the permit.
 //
 // The queues are part of the *index*, the replica's in-memory list of pending work. An effect stays
 // in its queue until its end is committed, so the runner *holds* it: it hides the effect for a
-// while. A *destination* is the name of an effect class, `SERVICE/EFFECT`. The *rank* of an effect
+// while. A *destination* names a queue (destination_of_effect()). The *rank* of an effect
 // orders it among the effects of other partitions, by this node's clock.
 //
 // Each destination has a fixed number of *permits*, which limit its concurrent attempts. Its queue
@@ -17,7 +18,10 @@
 
 #include <understudy/entity.hpp>
 
+#include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/entity/attempt_trace.hpp"
+#include "runtime/core/calls/actor_options.hpp"
+#include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/outbox.hpp"
@@ -45,6 +49,23 @@ constexpr duration effect_lease = 5s;
 /// small (see outbox_client::fetch()).
 constexpr std::ptrdiff_t effects_per_fetch_max = 32;
 
+/// Returns how many attempts for `receiver` may run at once. A receiver that this version lacks is
+/// null, and gets one permit, so that run() reports the obstacle.
+unsigned permit_count(const detail::receiver_info* receiver) {
+  if (receiver == nullptr) return 1;
+  if (receiver->kind != detail::receiver_kind::actor) return receiver->concurrency;
+  // The rest of the proxy's limit is for the calls of clients and actors.
+  return static_cast<unsigned>(singleton_config{}.requests_max / 2);
+}
+
+/// Returns the sequence number of `pending` for `receiver`, or 0 if it has none.
+std::uint64_t sequence_number_of(message::StoredMessage::Reader pending,
+                                 const detail::receiver_info& receiver) {
+  if (pending.getSequenceNumber() != 0 || !receiver.is_in_order) return pending.getSequenceNumber();
+  // The send comes from a release without `in_order`.
+  return static_cast<std::uint64_t>(pending.getCreatedMillis()) * 1000;
+}
+
 /// Returns why this version of the program cannot run the effect `pending`, or nullopt.
 std::optional<std::string> reason_to_postpone(const detail::handler_info* handler,
                                               message::StoredMessage::Reader pending) {
@@ -58,7 +79,8 @@ std::optional<std::string> reason_to_postpone(const detail::handler_info* handle
 
 }  // namespace
 
-/// One run of an effect's handler. The effect's thread owns this object until the run has ended.
+/// One run of an effect's handler, or one call of a plain actor. An effect's thread owns this
+/// object until the run has ended.
 struct effect_runner::attempt {
   enum class result_kind {
     retry,     ///< The attempt has failed, and another one may succeed.
@@ -70,6 +92,8 @@ struct effect_runner::attempt {
   std::string record;  ///< The serialized StoredMessage.
   const detail::handler_info* handler = nullptr;
   std::uint32_t number = 1;
+  std::uint64_t sequence_number = 0;
+  time_point started_at = {};
   std::stop_token stop = {};
   std::shared_ptr<http_transport> http = {};
   std::int64_t now_ms = 0;
@@ -91,19 +115,14 @@ struct effect_runner::attempt {
     capnp::MallocMessageBuilder reply{/*firstSegmentWords=*/64};
     detail::invocation call{pending->getEffectId().cStr(), now_ms, *body, reply};
     call.attempt = number;
+    call.sequence_number = sequence_number;
     call.stop = stop;
     call.http = http;
 
     // If the handler crashes the process, the crash ledger learns which effect was running.
     const work_scope scope{recorder, work};
     handler->run(call);
-    may_have_acted = true;
-
-    // The reply travels to the sender as a message, and so has the limit of one.
-    if (size_in_bytes(reply) > host.message_bytes_max())
-      return conclude(result_kind::rejected,
-                      "the reply exceeds " + std::to_string(host.message_bytes_max()) + " bytes");
-    conclude(result_kind::done, to_bytes(reply));
+    conclude_with_reply(host, to_bytes(reply));
   } catch (const rejected& e) {
     error_code = e.code();
     conclude(result_kind::rejected, e.what());
@@ -114,6 +133,27 @@ struct effect_runner::attempt {
     conclude_after_exception(host.node(), e.what());
   } catch (...) {
     conclude_after_exception(host.node(), "the handler threw an exception of an unknown type");
+  }
+
+  /// Only the rejection of the actor's own handler is final. Any other failure may pass.
+  void conclude_call(const entity_host& host, call_outcome&& outcome) {
+    if (outcome.kind == outcome_kind::done)
+      return conclude_with_reply(host, std::move(outcome.reply));
+    const bool is_final =
+        outcome.kind == outcome_kind::rejected &&
+        (outcome.reason == message::Reason::FAILED || outcome.reason == message::Reason::FORBIDDEN);
+    if (!is_final) return conclude(result_kind::retry, std::move(outcome.text));
+    error_code = std::move(outcome.code);
+    conclude(result_kind::rejected, std::move(outcome.text));
+  }
+
+  void conclude_with_reply(const entity_host& host, std::string reply) {
+    may_have_acted = true;
+    // The reply travels to the sender as a message, and so has the limit of one.
+    if (reply.size() > host.message_bytes_max())
+      return conclude(result_kind::rejected,
+                      "the reply exceeds " + std::to_string(host.message_bytes_max()) + " bytes");
+    conclude(result_kind::done, std::move(reply));
   }
 
   void conclude_after_exception(const node_context& node, const std::string& text) {
@@ -134,10 +174,9 @@ struct effect_runner::attempt {
 // -- Choosing the effects to run
 
 const detail::receiver_info* effect_runner::find_effect(const std::string& destination) const {
-  const auto slash = destination.find('/');
-  const auto* service = relay_.node().entity_host->find_service(destination.substr(0, slash));
-  const auto* found = service == nullptr ? nullptr : service->find(destination.substr(slash + 1));
-  return found != nullptr && found->kind == detail::receiver_kind::effect ? found : nullptr;
+  const auto* found =
+      relay_.node().entity_host->find_receiver(receiver_of_destination(destination));
+  return found != nullptr && found->kind != detail::receiver_kind::entity ? found : nullptr;
 }
 
 template <class F>
@@ -170,18 +209,18 @@ time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions
     }
     owner_.index.with(partition, [&](partition_work& work) {
       for (auto& [destination, queue] : work.effects) {
+        // An index that is being rebuilt may still lack a sender's oldest effect.
+        if (work.scan_cursor && queue.has_ordered_effects()) continue;
         queue.wake(now);
         senders[destination].push_back(partition);
       }
     });
   }
 
-  // Fill the free permits. An effect class that this version lacks gets one permit, so that run()
-  // reports the obstacle.
+  // Fill the free permits.
   std::map<std::uint32_t, std::vector<std::string>> claimed;  // By partition.
   for (const auto& [destination, from] : senders) {
-    const auto* info = find_effect(destination);
-    const auto limit = info == nullptr ? 1 : info->concurrency;
+    const auto limit = permit_count(find_effect(destination));
     const auto& used = permits_[destination];
     while (used.total() < limit) {
       auto id = claim_permit(destination, from);
@@ -308,7 +347,6 @@ void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string
 /// Starts an attempt, or frees the permit again if the effect must wait: for an upgrade, for its
 /// abandonment, for its rank, for the rest of its backoff, or after a crash.
 void effect_runner::run(const effect_id& id, std::string record, std::int64_t now_ms) {
-  const auto& host = relay_.node().entity_host;
   const std::string destination{effect_destination(id.second)};
   const auto* info = find_effect(destination);
   const auto started = std::make_shared<attempt>(attempt{std::move(record)});
@@ -346,10 +384,21 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   // The attempt's number also counts the failures that this node could not commit.
   started->now_ms = now_ms;
   active.sender = describe(pending->getSender());
-  started->stop = active.stop.get_token();
   const auto uncommitted = failures_.find(id);
   started->number = 1 + std::max(pending->getAttempts(),
                                  uncommitted == failures_.end() ? 0 : uncommitted->second);
+  started->sequence_number = sequence_number_of(*pending, *info);
+  started->started_at = relay_.now();
+
+  if (info->kind == detail::receiver_kind::actor)
+    call_actor(id, started, *info);
+  else
+    run_on_thread(id, started);
+}
+
+void effect_runner::run_on_thread(const effect_id& id, const std::shared_ptr<attempt>& started) {
+  const auto& host = relay_.node().entity_host;
+  const stored_message pending{started->record};
 
   // An effect that has crashed nodes must not crash this one too.
   const auto work =
@@ -361,20 +410,60 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   }
   // An operator may end the pause early, so a parked effect is checked again now and then.
   if (const auto parked = check_parked(relay_.node(), work))
-    return defer(id, now_ms, std::clamp(parked->remaining, effect_recheck_delay, effect_lease));
+    return defer(id, started->now_ms,
+                 std::clamp(parked->remaining, effect_recheck_delay, effect_lease));
 
   // The handler may block, so it runs on a thread of its own. The relay receives the result.
+  auto& stop = active_.at(id).stop;
+  stop = std::stop_source{};
+  started->stop = stop.get_token();
   started->trace = attempt_trace::start(relay_.node(), *pending, started->number);
   if (started->trace && started->http) started->http = started->trace;
   relay_.node().ports.executor->run_blocking(
       [started, host, recorder = relay_.node().ports.crash_recorder, work] {
         started->run(*host, *recorder, work);
       },
-      relay_.handle(), task{[this, id, started, started_at = relay_.now()] {
-        started->length = relay_.now() - started_at;
-        started->is_abandoned = started->stop.stop_requested();
-        on_attempt(id, started);
-      }});
+      relay_.handle(), task{[this, id, started] { on_attempt(id, started); }});
+}
+
+/// The actor's own node decides whether the handler is parked, as for any call.
+void effect_runner::call_actor(const effect_id& id, const std::shared_ptr<attempt>& started,
+                               const detail::receiver_info& actor) {
+  const auto& node = relay_.node();
+  const stored_message pending{started->record};
+  const auto on_outcome = [this, id, started, to = relay_.address()](call_outcome&& outcome) {
+    post(caf::actor_cast<caf::actor>(to),
+         task{[this, id, started, ended = std::move(outcome)]() mutable {
+           started->conclude_call(*relay_.node().entity_host, std::move(ended));
+           on_attempt(id, started);
+         }});
+  };
+  execute_request call{
+      .type = pending->getType(),
+      .body = std::make_shared<detail::call_body>(),
+      .callback = on_outcome,
+      .counted_as = pending->getType(),
+      .send = std::make_shared<const detail::request_origin>(detail::request_origin{
+          .send_id = pending->getEffectId(), .sequence_number = started->sequence_number})};
+  call.body->getRoot<capnp::AnyPointer>().set(
+      *stored_record<capnp::AnyPointer>{pending->getBody()});
+
+  // The handler has as much time as an effect's, but must not start after the deadline.
+  auto& timeout = call.options.timeout;
+  timeout =
+      std::min<std::chrono::milliseconds>(node.timing.stall_timeout, detail::call_timeout_max);
+  if (pending->getDueMillis() != 0)
+    timeout = std::min(timeout, (pending->getDueMillis() - started->now_ms) * 1ms);
+
+  call.node = text_of(pending->getReceiver().getKey());
+  if (call.node.empty()) call.node = detail::any_node;  // The proxy ignores this for a singleton.
+  started->trace = attempt_trace::start(node, *pending, started->number);
+  if (started->trace) call.options.traceparent = started->trace->traceparent();
+
+  if (const auto proxy = node.registry->find(actor_proxy_key()))
+    start_actor_call(proxy, actor.name, std::move(call));
+  else
+    call.callback({outcome_kind::rejected, message::Reason::STOPPING, "the node is not serving"});
 }
 
 // -- Committing the result
@@ -398,6 +487,8 @@ void effect_runner::report_attempt(const attempt& ended, std::string_view outcom
 }
 
 void effect_runner::on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended) {
+  ended->length = relay_.now() - ended->started_at;
+  ended->is_abandoned = ended->stop.stop_requested();
   if (ended->result != attempt::result_kind::retry) return finish(id, ended);
   report_attempt(*ended, "failed");
   retry(id, ended);
@@ -514,7 +605,7 @@ void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage:
   const std::string destination{effect_destination(id.second)};
   // The permit of `effect` is about to become free.
   const std::uint64_t free_permits =
-      find_effect(destination)->concurrency - permits_.at(destination).total() + 1;
+      permit_count(find_effect(destination)) - permits_.at(destination).total() + 1;
   const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
   owner_.index.with_effect_admission(destination, [&](auto& admission, std::uint64_t waiting) {
     meters_[destination].on_progress(destination,
@@ -593,9 +684,7 @@ void effect_runner::stop_ended_attempts() {
     });
   };
   for (auto& [id, effect] : active_) {
-    // run() sets the sender only once it has the record, and is about to start the attempt.
-    const bool is_fetched = !effect.sender.empty();
-    if (is_fetched && !effect.stop.stop_requested() && has_ended(id, effect))
+    if (effect.stop.stop_possible() && !effect.stop.stop_requested() && has_ended(id, effect))
       effect.stop.request_stop();
   }
 }
@@ -609,6 +698,10 @@ void effect_runner::tick() {
                            " has exceeded stall_timeout_ms; give its outside calls a timeout");
 
   std::erase_if(failures_, [this](const auto& each) { return !is_pending(each.first); });
+  // A send can name any node, so the destinations of plain actors must not accumulate.
+  std::erase_if(permits_, [](const auto& each) {
+    return each.second.total() == 0 && each.first.ends_with(']');
+  });
   std::erase_if(meters_, [this](const auto& each) {
     return owner_.index.effect_load(each.first) == queue_load::idle;
   });

@@ -7,6 +7,9 @@
 /// its own limit of running attempts, so a system that does not respond delays only its own
 /// effects.
 ///
+/// A send to a plain actor is an effect too. Its attempt is a call through the actor proxy, and
+/// holds a permit but no thread.
+///
 /// First attempts and retries share those permits (effect_queue.hpp). A free permit goes to the
 /// line that has fewer running attempts, and the lines alternate in a tie. Strict alternation would
 /// be unfair to fast attempts: beside retries that hang, an order's charge would pass its permit to
@@ -66,8 +69,8 @@ class effect_runner {
     time_point fetched_at;
     std::uint64_t generation = 0;  ///< See partition_work::generation.
     effect_line line = effect_line::first_attempts;
-    bool is_ranked = true;  ///< See effect_queue::unranked.
-    std::stop_source stop = {};
+    bool is_ranked = true;                                       ///< See effect_queue::unranked.
+    std::stop_source stop = std::stop_source{std::nostopstate};  ///< Set by run_on_thread().
     std::string sender = {};  ///< For example `order[o-13]`. Empty until the record is fetched.
   };
   /// The permits of one effect class.
@@ -84,6 +87,7 @@ class effect_runner {
     std::array<effect_line, 2> turns() const;
   };
 
+  /// Returns the effect or the plain actor of `destination`, or null if the program lacks it.
   const detail::receiver_info* find_effect(const std::string& destination) const;
   /// Gives a permit to the next effect for `destination` in any of `partitions`.
   /// @returns nullopt if no effect is due.
@@ -101,6 +105,9 @@ class effect_runner {
   void fetch(std::uint32_t partition, const std::vector<std::string>& names);
   /// `now_ms` is the time of the partition.
   void run(const effect_id& id, std::string record, std::int64_t now_ms);
+  void run_on_thread(const effect_id& id, const std::shared_ptr<attempt>& started);
+  void call_actor(const effect_id& id, const std::shared_ptr<attempt>& started,
+                  const detail::receiver_info& actor);
   void on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended);
   /// Adds an attempt to the metrics, and reports its span.
   void report_attempt(const attempt& ended, std::string_view outcome) const;
@@ -137,8 +144,7 @@ class effect_runner {
   timer report_timer_;
   /// By partition: the end of the pause after a failed fetch, as in a frozen cluster.
   std::map<std::uint32_t, time_point> paused_until_;
-  std::map<std::string, permit_usage, std::less<>>
-      permits_;  ///< By `SERVICE/EFFECT`, like `meters_`.
+  std::map<std::string, permit_usage, std::less<>> permits_;  ///< By destination, like `meters_`.
   std::map<std::string, backlog_meter> meters_;
   /// The failed attempts whose commit has failed, as on a full disk, or whose stored delay this
   /// node is observing.

@@ -11,7 +11,7 @@
 
 namespace understudy::entities {
 
-using namespace std::chrono_literals;
+using std::chrono_literals::operator""ms, std::chrono_literals::operator""s;
 
 /// How long a pass waits for each unfinished round of the previous pass, and for all of them.
 inline constexpr duration relay_pass_delay_per_round = 3ms;

@@ -17,6 +17,7 @@
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/plain/job_runner.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/execute.hpp"
 
@@ -172,6 +173,15 @@ deferred_reply make_deferred_reply(std::shared_ptr<actor_request> request, std::
   };
 }
 
+/// Returns what the monitors learn of the instance `name`, whose host has exited for `reason`.
+instance_end end_of_instance(caf::actor_system& system, const std::string& name,
+                             const caf::error& reason) {
+  const bool is_intended =
+      !reason || reason == caf::exit_reason::user_shutdown || reason == caf::exit_reason::kill;
+  if (is_intended) return {end_reason::stopped, name + " has stopped"};
+  return {end_reason::failed, cut_rejection_text(exit_reason_text(system, reason))};
+}
+
 void report_expiry(const node_context& node, const char* handler) {
   auto expired = node.metrics->make_counter(
       "understudy_expired_handlers_total",
@@ -262,6 +272,10 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     return request->finish(call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
                                         "request timed out while it waited for its turn at " +
                                             receiver_.name + " on " + node().name});
+  if (request->instance() != 0 && request->instance() != instance_)
+    return request->finish(call_outcome{outcome_kind::rejected, message::Reason::UNREACHABLE,
+                                        "that instance of " + receiver_.name + " has ended"});
+  if (request->type() == capnp::typeId<message::AttachMonitor>()) return attach_monitor(*request);
   const auto* handler = receiver_.find(request->type());
   if (handler == nullptr)
     return request->finish(
@@ -288,7 +302,7 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
 
   // Run the handler. A crash or a stall counts against this request.
   const handler_scope blamed{node().ports, work};
-  const request_scope on_behalf{request, request->caller()};
+  const request_scope on_behalf{request, request->origin()};
   const auto invoke = [&](capnp::MessageBuilder& reply) {
     invocation run{/*key=*/{}, /*now_ms=*/0, body.first, reply};
     run.actor = object_.get();
@@ -311,6 +325,26 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     invoke(reply.message);
     return true;
   });
+}
+
+/// Has the caller's node told of this instance's end. See monitor_table.hpp.
+void actor_host::attach_monitor(actor_request& request) {
+  if (instance_ == 0) {
+    instance_ = node().ports.random->next() | 1;
+    attach_functor([proxy = request.proxy(), instance = instance_, &actors = system(),
+                    name = receiver_.name + " on " + node().name](const caf::error& reason) {
+      report_instance_end(proxy, instance, end_of_instance(actors, name, reason));
+    });
+  }
+  add_monitoring_node(request.proxy(), instance_, request.attempt().node);
+
+  auto reply = entities::serialize<message::MonitorAttached>([this](auto out) {
+    out.setInstance(instance_);
+    out.setNode(node().id.value);
+    out.setIncarnation(node().incarnation);
+    out.setEpoch(epoch_.value);
+  });
+  request.finish_on_loop(call_outcome{.kind = outcome_kind::done, .reply = std::move(reply)});
 }
 
 /// Runs a handler, or a part of one if the handler is a coroutine. `part` returns true if the

@@ -99,6 +99,7 @@ class actor_host : public node_actor, public answering_actor {
   void on_exit_request(caf::exit_msg& exit);
   void admit(const std::shared_ptr<actor_request>& request);
   void handle_request(const std::shared_ptr<actor_request>& request);
+  void attach_monitor(actor_request& request);
   void run_part(actor_request& request, const request_body& body, const handler_info& handler,
                 reply_buffer& reply, kj::FunctionParam<bool()> part);
   void schedule_expiry(time_point due);
@@ -118,6 +119,7 @@ class actor_host : public node_actor, public answering_actor {
   std::weak_ptr<lifecycle_stack> lifecycle_stack_;  ///< The suspended start() or stop().
   bool is_starting_ = false;  ///< What announce() has last said. See instance_state::starting.
   understudy::epoch epoch_;
+  std::uint64_t instance_ = 0;  ///< The id by which monitors know this host. 0 before the first.
   call_order order_;
   request_queue queue_;
   std::size_t queued_count_ = 0;  ///< The requests in `queue_`.

@@ -22,18 +22,24 @@ call_outcome rejection_of_job(const std::exception_ptr& thrown) try {
 
 }  // namespace
 
+template <class Cancel>
+shared_function<void()> actor_scope::canceller(const char* what, Cancel cancel) {
+  return [this, stop = lifetime_.end.get_token(), what, cancel] {
+    // The handle may outlive this scope, so check the token before using `this`.
+    if (stop.stop_requested()) return;
+    if (running_actor != &lifetime_)
+      throw std::logic_error{std::string{"only its own actor can cancel() "} + what};
+    cancel();
+  };
+}
+
 shared_function<void()> actor_scope::after(any_duration delay, task work) {
   if (is_closed()) return {};
   const std::pair key{host_.now() + clamp_duration(delay), ++last_id_};
   timers_.emplace(key, std::move(work));
   request_wake_up();
-  return [this, stop = lifetime_.end.get_token(), key] {
-    // The handle may outlive this scope, so check the token before using `this`.
-    if (stop.stop_requested()) return;
-    if (running_actor != &lifetime_)
-      throw std::logic_error{"only its own actor can cancel() a timer"};
-    (void)timers_.extract(key);  // Unlike erase(), lets the captures' destructors cancel timers.
-  };
+  // Unlike erase(), extract() lets the captures' destructors cancel timers.
+  return canceller("a timer", [this, key] { (void)timers_.extract(key); });
 }
 
 /// Asks the node's clock to wake this actor for its first timer.
@@ -141,6 +147,30 @@ void actor_scope::watch_nodes(node_watcher::callback f) {
                               });
 }
 
+// The transport gets only the id, so that the program's callbacks end with the object.
+shared_function<void()> actor_scope::monitor(call_transport& transport, monitor_request request) {
+  if (is_closed()) return {};
+  const auto id = ++last_id_;
+  monitor_request forwarded{request.of, [this, id](const instance_end& how) {
+                              if (const auto ended = monitors_.extract(id))
+                                ended.mapped().request.on_end(how);
+                            }};
+  if (request.on_attached)
+    forwarded.on_attached = [this, id](std::uint64_t instance) {
+      if (const auto found = monitors_.find(id); found != monitors_.end())
+        found->second.request.on_attached(instance);
+    };
+  auto token = transport.start_monitor(std::move(forwarded));
+  monitors_.emplace(id, running_monitor{std::move(request), std::move(token)});
+
+  return canceller("a monitor", [this, id] {
+    if (const auto cancelled = monitors_.extract(id))
+      host_.defer([this, on_end = cancelled.mapped().request.on_end, drop_count = drop_count_] {
+        if (drop_count == drop_count_) on_end({end_reason::cancelled, "the monitor was cancelled"});
+      });
+  });
+}
+
 void actor_scope::log(std::string_view text) const {
   host_.node().ports.log->write(severity::info, "actor_log",
                                 {{"actor", receiver_.name}, {"text", entities::shortened(text)}});
@@ -171,6 +201,7 @@ void actor_scope::drop_callbacks() {
   // destructor of a capture may cancel a timer, and must not find the map half destroyed.
   const auto timers = std::exchange(timers_, {});
   const auto node_watchers = std::exchange(node_watchers_, {});
+  const auto monitors = std::exchange(monitors_, {});
 }
 
 void actor_scope::close() {
@@ -183,6 +214,7 @@ void actor_scope::close() {
   jobs_.clear();
   timers_.clear();
   node_watchers_.clear();
+  monitors_.clear();
 }
 
 }  // namespace understudy::detail

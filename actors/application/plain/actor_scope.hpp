@@ -1,5 +1,5 @@
 #pragma once
-/// Owns the timers, jobs and node watches that one object of a plain actor has started,
+/// Owns the timers, jobs, monitors and node watches that one object of a plain actor has started,
 /// and ends them with the object (structured concurrency). Lives inside the actor's host.
 ///
 /// The callbacks stay here, and tasks of the host run them. The callbacks
@@ -58,12 +58,15 @@ class actor_scope {
   /// belongs to request_scope::current() if that request is open; see job_runner.hpp.
   void run_job(kj::Function<void(std::stop_token)> work, bool observes_stop, job_callback on_end);
   void watch_nodes(node_watcher::callback f);
+  /// Returns the function that cancels the monitor, whose `on_end` then learns that in a later
+  /// task.
+  shared_function<void()> monitor(call_transport& transport, monitor_request request);
   void log(std::string_view text) const;
   shared_function<void(shared_function<void()>)> poster();
 
   /// Starts the time for which a shutdown waits for the jobs. Call before the object's stop().
   void begin_stop() { stopping_since_ = host_.now(); }
-  /// Drops the callbacks of the timers, jobs, node watches and posters that exist now.
+  /// Drops the callbacks of the timers, jobs, monitors, node watches and posters that exist now.
   void drop_callbacks();
   /// Tells the jobs to stop, and destroys all callbacks and coroutines. Call
   /// when the actor ends. Nothing starts afterwards.
@@ -74,6 +77,14 @@ class actor_scope {
   std::uint32_t default_user = 0;  ///< In whose turn a job starts that belongs to no request.
 
  private:
+  struct running_monitor {
+    monitor_request request;
+    monitor_token token;
+  };
+
+  /// Returns a function for a handle of `what`, which runs `cancel` while the actor lives.
+  template <class Cancel>
+  shared_function<void()> canceller(const char* what, Cancel cancel);
   bool is_closed() const { return lifetime_.end.stop_requested(); }
   void request_wake_up();
   void finish_job(std::uint64_t id, std::uint32_t user, const job_body& ended);
@@ -92,6 +103,7 @@ class actor_scope {
   std::map<std::uint32_t, std::size_t> job_counts_;  ///< By user.
   std::shared_ptr<job_owner> job_owner_;
   std::vector<node_watcher> node_watchers_;
+  std::map<std::uint64_t, running_monitor> monitors_;
   unsigned drop_count_ = 0;  ///< The calls of drop_callbacks().
 };
 

@@ -167,6 +167,14 @@ outcome_handler post_outcome_to(node_actor& host, outcome_handler&& handler) {
   };
 }
 
+/// Returns a function that passes its argument to `f` in a task of `host`.
+template <class Argument>
+shared_function<void(Argument)> post_to(node_actor& host, shared_function<void(Argument)> f) {
+  return [to = host.address(), f = std::move(f)](Argument argument) {
+    post(caf::actor_cast<caf::actor>(to), task{[f, argument] { f(argument); }});
+  };
+}
+
 /// Makes `handler` hold `room`, which may be null. The room then stays occupied until the call has
 /// its outcome, even if the calling actor ends earlier.
 void keep_until_outcome(const detail::port_calls::ticket& room, outcome_handler& handler) {
@@ -341,7 +349,8 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
                          .flow = {.sender = sender},
                          .node = std::move(request.to.key),
                          .order = order_,
-                         .port = port_ ? port_->id : 0};
+                         .port = port_ ? port_->id : 0,
+                         .instance = request.instance};
     if (const auto proxy = host_.node().registry->find(actor_proxy_key()))
       return start_actor_call(proxy, to.info->name, std::move(call));
     return gateways_->submit(to.info->name, std::move(call));  // Waits for the proxy's start.
@@ -370,6 +379,31 @@ void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
   omit_anonymous_caller(watch->read.options);
   watch->notify = continue_current_work(host_.node(), std::move(watch->notify));
   subscribe(watch->read, std::make_shared<actor_subscription>(host_, watch, watches_));
+}
+
+detail::monitor_token actor_transport::start_monitor(detail::monitor_request request) try {
+  const auto& actor = *locate_receiver(host_.node(), request.of).info;
+  const bool names_node = !request.of.key.empty() && request.of.key != detail::any_node;
+  if (!actor.is_singleton && !names_node)
+    throw rejected{actor.name + " runs on each node, and a monitor needs one instance: name its " +
+                   "node, as in ref<" + detail::class_name(actor.class_id) + ">{\"a\"}"};
+
+  request.on_end = post_to(host_, std::move(request.on_end));
+  if (request.on_attached) request.on_attached = post_to(host_, std::move(request.on_attached));
+  const auto proxy = host_.node().registry->find(actor_proxy_key());
+  if (!proxy) {
+    request.on_end({end_reason::unreachable, "the node is not serving"});
+    return nullptr;
+  }
+
+  // With the order and the port of the host's calls, it takes its place among them.
+  execute_request attach;
+  attach.node = request.of.key;
+  attach.order = order_;
+  attach.port = port_ ? port_->id : 0;
+  return start_actor_monitor(proxy, actor.name, std::move(attach), std::move(request));
+} catch (const rejected& e) {
+  throw std::invalid_argument{e.what()};
 }
 
 void actor_transport::hold_watches(bool is_held) {

@@ -28,6 +28,7 @@ class actor_transport final : public detail::call_transport {
 
   std::shared_ptr<detail::call_state> start_call(detail::call_request request) override;
   void start_watch(std::shared_ptr<detail::watch_state> watch) override;
+  detail::monitor_token start_monitor(detail::monitor_request request) override;
 
   /// Like start_call(), but passes the outcome to `callback`, in the host's context.
   void submit(detail::call_request&& request, outcome_handler callback);

@@ -101,6 +101,21 @@ void end_with_child(actor_request& request, bool is_in_handler) {
                               "the CAF actor has ended before replying"});
 }
 
+void start_or_reject(const caf_link::starter& start, caller& from,
+                     const std::shared_ptr<caf_call>& call) {
+  if (!start(from, call))
+    call->fail({outcome_kind::rejected, message::Reason::MALFORMED,
+                "the message is not one caf_message<T> that the receiver lists"});
+}
+
+caf::error exit_reason_of_instance(const instance_end& ended) {
+  switch (ended.reason) {
+    case end_reason::failed: return caf::make_error(caf::sec::runtime_error, ended.text);
+    case end_reason::stopped: return caf::exit_reason::user_shutdown;
+    default: return caf::exit_reason::remote_link_unreachable;
+  }
+}
+
 }  // namespace
 
 // -- From the child to the cluster
@@ -135,9 +150,7 @@ caf::actor caf_link::make_handle(starter start) const {
 
     const auto start_call = [&object = *link.object, start,
                              call = std::make_shared<caf_call>(std::move(mail))] {
-      if (!start(object, call))
-        call->fail({outcome_kind::rejected, message::Reason::MALFORMED,
-                    "the message is not one caf_message<T> that the receiver lists"});
+      start_or_reject(start, object, call);
     };
     // The call starts on the event loop, for the caller of the request that the sender is handling.
     // A host that has ended or has lost its lease drops the task, and the destructor of the
@@ -145,6 +158,76 @@ caf::actor caf_link::make_handle(starter start) const {
     post(caf::actor_cast<caf::actor>(link.host),
          task{continue_current_work(*link.node, start_call)});
   });
+}
+
+/// The host's side of a handle that is bound to one instance. Its monitor owns it, so the handle
+/// exits when the instance or the host ends. Calls wait until the monitor has found the instance.
+class caf_host::instance_handle final : public caller, private call_transport {
+ public:
+  explicit instance_handle(caf_link::starter start) : start_(std::move(start)) {}
+  ~instance_handle() override {
+    exit_callback_actor(handle, exit_reason_of_instance(end));
+    for (const auto& each : waiting_) reject(*each);
+  }
+
+  static void reject(caf_call& call) {
+    call.fail({outcome_kind::rejected, message::Reason::NONE,
+               "the instance of this handle has ended, or is unreachable"});
+  }
+  void add(const std::shared_ptr<caf_call>& call) {
+    if (next_ == nullptr)
+      waiting_.push_back(call);
+    else
+      start_or_reject(start_, *this, call);
+  }
+  void on_attached(std::uint64_t instance, call_transport& next) {
+    instance_ = instance;
+    next_ = &next;
+    for (const auto& each : std::exchange(waiting_, {})) add(each);
+  }
+
+  caf::actor handle;
+  instance_end end;
+
+ private:
+  call_transport& transport() override { return *this; }
+  std::shared_ptr<call_state> start_call(call_request request) override {
+    request.instance = instance_;
+    return next_->start_call(std::move(request));
+  }
+  void start_watch(std::shared_ptr<watch_state> watch) override {
+    next_->start_watch(std::move(watch));
+  }
+
+  const caf_link::starter start_;
+  std::uint64_t instance_ = 0;
+  call_transport* next_ = nullptr;  ///< Null until the monitor has attached.
+  std::vector<std::shared_ptr<caf_call>> waiting_;
+};
+
+caf::actor caf_link::make_instance_handle(call_address of, starter start) const {
+  const auto bound = std::make_shared<caf_host::instance_handle>(std::move(start));
+  auto handle = make_handle([weak = std::weak_ptr{bound}](caller&, const auto& call) {
+    if (const auto alive = weak.lock())
+      alive->add(call);
+    else
+      caf_host::instance_handle::reject(*call);
+    return true;
+  });
+  bound->handle = handle;
+
+  // This task precedes those of the handle's messages.
+  const auto bind = [target = object, of = std::move(of), bound] { target->bind(of, bound); };
+  post(caf::actor_cast<caf::actor>(host), task{continue_current_work(*node, bind)});
+  return handle;
+}
+
+void caf_host::bind(call_address of, const std::shared_ptr<instance_handle>& handle) {
+  const auto on_end = [handle](const instance_end& how) { handle->end = how; };
+  const auto on_attached = [this, handle](std::uint64_t instance) {
+    handle->on_attached(instance, transport());
+  };
+  scope("instance_of()").monitor(transport(), {std::move(of), on_end, on_attached});
 }
 
 // -- From the cluster to the child

@@ -81,18 +81,31 @@ bool call_listed(list<Requests...>, Args&... args) {
   return (call_as<Requests>(args...) || ...);
 }
 
+class caf_host;
+
 /// Reaches a caf_host from any thread.
 struct caf_link {
   using starter = shared_function<bool(caller&, const std::shared_ptr<caf_call>&)>;
   /// Returns an actor that passes each message to `start`, in the host.
   caf::actor make_handle(starter start) const;
+  /// Like make_handle(), but binds the calls to the present instance at `of`, and exits with it.
+  caf::actor make_instance_handle(call_address of, starter start) const;
 
   caf::actor_system* system = nullptr;
   caf::actor_addr host = {};
   // These two are valid only in a task of `host`.
-  caller* object = nullptr;
+  caf_host* object = nullptr;
   const node_context* node = nullptr;
 };
+
+/// Returns the function that turns the messages of a handle into calls to `to`.
+template <class T>
+caf_link::starter make_starter(const ref<T>& to, std::chrono::milliseconds timeout) {
+  return [to, timeout](caller& from, const std::shared_ptr<caf_call>& call) {
+    return call_listed(typename T::requests{}, from, to, timeout, call) ||
+           call_listed(typename T::messages{}, from, to, timeout, call);
+  };
+}
 
 /// Converts to `caf::actor`, and to any typed handle.
 struct any_handle {
@@ -116,6 +129,11 @@ class caf_host : public actor {
       : takes_requests_(takes_requests), spawn_(std::move(spawn)) {}
 
  private:
+  friend struct caf_link;
+  class instance_handle;
+
+  /// Sets the monitor that binds `handle` to an instance, and that owns it.
+  void bind(call_address of, const std::shared_ptr<instance_handle>& handle);
   /// Returns a function for any thread, which passes a response on to `f` in this actor.
   on_response in_host(on_response f) const;
   /// Closes the gate. Returns the function that opens it upon the response to a ping.

@@ -280,6 +280,9 @@ class connection_host final : public actor_host, private call_transport {
     watches_.push_back(watch);
     next_.start_watch(std::move(watch));
   }
+  monitor_token start_monitor(monitor_request request) override {
+    return next_.start_monitor(std::move(request));
+  }
 
   bool awaits_turn() const { return turn_ && !turn_->granted; }
 

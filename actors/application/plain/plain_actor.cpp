@@ -21,6 +21,16 @@ std::string to_string(start_reason reason) {
   return "unknown";
 }
 
+std::string to_string(end_reason reason) {
+  switch (reason) {
+    case end_reason::failed: return "failed";
+    case end_reason::stopped: return "stopped";
+    case end_reason::unreachable: return "unreachable";
+    case end_reason::cancelled: return "cancelled";
+  }
+  return "unknown";
+}
+
 app_actor detail::place_actor(receiver_info receiver,
                               std::function<std::shared_ptr<actor>()> make_object) {
   // A singleton's actor is spawned by its lease group. Any other is spawned by the node's
@@ -61,10 +71,25 @@ const node_info& actor::node() const {
   return scope("node()").node();
 }
 
-principal actor::caller() const {
-  scope("caller()");
+const detail::request_origin& actor::origin(const char* member) const {
+  // Never destroyed, because a node may still run while the process exits.
+  static const auto& no_origin = *new detail::request_origin{};
+  scope(member);
   const auto* current = detail::request_scope::innermost;
-  return current != nullptr && current->caller ? *current->caller : principal{};
+  return current != nullptr && current->origin ? *current->origin : no_origin;
+}
+
+principal actor::caller() const {
+  return origin("caller()").caller;
+}
+
+std::string actor::send_id() const {
+  return origin("send_id()").send_id;
+}
+
+std::uint64_t actor::sequence_number() const {
+  const auto& of = origin("sequence_number()");
+  return of.send_id.empty() ? 0 : detail::require_sequence_number(of.sequence_number);
 }
 
 time_point actor::now() const {
@@ -92,6 +117,20 @@ timer_awaiter actor::after(any_duration delay) {
 
 void actor::log(std::string_view text) const {
   scope("log()").log(text);
+}
+
+// Like a watch, and unlike a call, a monitor is no open operation of the current request.
+monitor_handle actor::start_monitor(detail::call_address of) {
+  auto& own = scope_for_callback("monitor()");
+  const auto state = std::make_shared<detail::call_state>();
+  const auto end = std::make_shared<instance_end>();
+  const auto complete = [state, end](const instance_end& how) {
+    *end = how;
+    state->complete({outcome_kind::done});
+  };
+  auto cancel =
+      own.monitor(*transport_, {std::move(of), continue_current_work(own.node(), complete)});
+  return {state, end, std::move(cancel)};
 }
 
 void actor::watch_nodes(node_watcher::callback f) {

@@ -49,6 +49,9 @@ class request_gate final : public call_transport {
     next_.start_watch(watch);
     watch->on_settled = await("watch", watch->read.to);
   }
+  monitor_token start_monitor(monitor_request request) override {
+    return next_.start_monitor(std::move(request));
+  }
 
   bool is_open() const { return awaited_.empty(); }
   /// Handles `request` now or in its turn, or rejects it at its start_limit().

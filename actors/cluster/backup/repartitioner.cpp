@@ -11,6 +11,7 @@
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/operations/procedures.hpp"
+#include "runtime/entity/work/outbox.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
@@ -182,11 +183,11 @@ status repartitioner::survey_record(const hidden_record& record) {
       break;
     }
     case section::serial: {
-      // Only the serials named "" and "0" outlast a restore. Any other serial belongs to one run of
-      // a multi-writer replica, and that run has ended.
-      if (!record.key.name.empty() && record.key.name != "0") break;
+      // Any other serial belongs to one run of a multi-writer replica, and that run has ended.
+      const auto name = record.key.name;
+      if (!name.empty() && name != "0" && name != entities::sequence_counter_name) break;
       const stored_position position{record.value};
-      auto& highest = found.serials[std::string{record.key.name}];
+      auto& highest = found.serials[std::string{name}];
       highest.number = std::max(highest.number, position->getNumber());
       highest.created_ms = std::max(highest.created_ms, position->getCreatedMillis());
       break;
@@ -241,6 +242,7 @@ void repartitioner::survey_message(const hidden_record& record) {
       sender.getName() == entities::operator_sender_name &&
       std::ranges::count(types, sender.getName().cStr(), &detail::receiver_info::name) == 0;
   const bool has_local_sender = sender.getKey().size() > 0 && !is_from_operator &&
+                                !entities::is_answer_of_effect(*sent) &&
                                 record.home_of(sender) / record.factor() == record.key.partition;
   const auto new_from = record.home_of(has_local_sender ? sender : receiver);
 

@@ -132,12 +132,14 @@ class alone<T, detail::receiver_kind::actor> {
   template <class Request, class Fill = detail::no_fill>
   call_result<detail::reply_of<T, Request>> call(Fill fill = {},
                                                  const submit_options& options = {}) {
-    static_assert(detail::receives<T, Request>,
-                  "the actor does not list this request in `requests`");
-    auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
-    detail::fill_root<Request>(*body, fill);
-    return call_result<detail::reply_of<T, Request>>{harness_.call(
-        capnp::typeId<Request>(), body, options.timeout, options.on_behalf_of.value_or(caller_))};
+    return start<Request>(fill, options.timeout, {options.on_behalf_of.value_or(caller_)});
+  }
+  /// Like call(), as an attempt of an entity's send. `id` must not be empty. It and
+  /// `sequence_number` are the results of actor::send_id() and actor::sequence_number().
+  template <class Request, class Fill = detail::no_fill>
+  call_result<detail::reply_of<T, Request>> deliver(std::string id, Fill fill = {},
+                                                    std::uint64_t sequence_number = 0) {
+    return start<Request>(fill, /*timeout=*/{}, {{}, std::move(id), sequence_number});
   }
   /// Makes all further calls come from the caller `name` in `groups`, as in
   /// `as("ann").call<Compose>()`.
@@ -186,6 +188,17 @@ class alone<T, detail::receiver_kind::actor> {
   T* operator->() { return object_.get(); }
 
  private:
+  template <class Request, class Fill>
+  call_result<detail::reply_of<T, Request>> start(Fill& fill, std::chrono::milliseconds timeout,
+                                                  const detail::request_origin& origin) {
+    static_assert(detail::receives<T, Request>,
+                  "the actor does not list this request in `requests`");
+    auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
+    detail::fill_root<Request>(*body, fill);
+    return call_result<detail::reply_of<T, Request>>{
+        harness_.call(capnp::typeId<Request>(), body, timeout, origin)};
+  }
+
   std::shared_ptr<T> object_;
   detail::actor_harness harness_;
   principal caller_;

@@ -41,10 +41,26 @@ struct caf_context {
   /// @param timeout see submit_options::timeout. The handle cannot see the timeout of `request()`.
   template <class T>
   caf::actor handle_of(const ref<T>& to, std::chrono::milliseconds timeout = {}) const {
-    return link.make_handle([to, timeout](caller& from, const auto& call) {
-      return detail::call_listed(typename T::requests{}, from, to, timeout, call) ||
-             detail::call_listed(typename T::messages{}, from, to, timeout, call);
-    });
+    return link.make_handle(detail::make_starter(to, timeout));
+  }
+
+  /// Like handle_of(), but the handle is bound to one instance of a plain actor or a CAF actor, and
+  /// exits with it. CAF's `monitor()` and `link_to()` thus work across nodes. No request of the
+  /// handle reaches another instance.
+  ///
+  /// The exit reason is `sec::runtime_error` with the exception's text if the instance has failed,
+  /// `exit_reason::user_shutdown` if it has stopped, and otherwise
+  /// `exit_reason::remote_link_unreachable`. Each handle holds an actor::monitor() until it exits,
+  /// so keep it instead of asking again.
+  /// @param of a singleton, or an actor on a named node. Any other `ref` fails the asking actor.
+  /// @param timeout see handle_of().
+  template <class T>
+  caf::actor instance_of(const ref<T>& of, std::chrono::milliseconds timeout = {}) const {
+    static_assert(
+        T::kind_of_receiver == detail::receiver_kind::actor,
+        "instance_of() takes a plain actor or a CAF actor: use handle_of() for an entity");
+    return link.make_instance_handle({typeid(T).name(), of.key()},
+                                     detail::make_starter(of, timeout));
   }
 };
 

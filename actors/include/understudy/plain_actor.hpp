@@ -21,8 +21,9 @@
 #include <understudy/caller.hpp>
 #include <understudy/node_info.hpp>  // IWYU pragma: export
 
-#include "runtime/core/time.hpp"         // IWYU pragma: export
-#include "runtime/entity/responder.hpp"  // IWYU pragma: export
+#include "runtime/core/calls/instance_end.hpp"  // IWYU pragma: export
+#include "runtime/core/time.hpp"                // IWYU pragma: export
+#include "runtime/entity/responder.hpp"         // IWYU pragma: export
 #include "runtime/node/program.hpp"
 
 #include <kj/function.h>
@@ -190,6 +191,37 @@ class [[nodiscard(
   void await_resume() const {}
 };
 
+/// A handle to one monitor, from actor::monitor(). All copies refer to the same monitor, which
+/// continues if they are destroyed. `co_await` on the handle yields the instance_end.
+class monitor_handle : call_result<no_reply> {
+ public:
+  /// @internal Creates a handle whose `end` is set when `state` completes.
+  monitor_handle(std::shared_ptr<detail::call_state> state, std::shared_ptr<const instance_end> end,
+                 shared_function<void()> cancel)
+      : call_result(std::move(state)), end_(std::move(end)), cancel_(std::move(cancel)) {}
+
+  using call_result::await_ready, call_result::await_suspend, call_result::completed;
+
+  /// Calls `f(const instance_end&)` in the actor when the monitor completes, or at once if it has
+  /// completed. Does not call `f` if the monitor is cancelled, or if the actor ends first.
+  template <class F>
+  void then(F f) const {
+    detail::refuse_coroutine<F, const instance_end&>();
+    call_result::then([end = end_, f = std::move(f)](const call_result&) mutable {
+      if (end->reason != end_reason::cancelled) (void)f(*end);
+    });
+  }
+  /// Ends the monitor, unless it has completed. A coroutine that awaits the handle continues with
+  /// end_reason::cancelled.
+  void cancel() const { cancel_.cancel(); }
+  /// @internal See call_result::await_ready().
+  instance_end await_resume() const { return *end_; }
+
+ private:
+  std::shared_ptr<const instance_end> end_;
+  watch_handle cancel_;
+};
+
 /// The base class of plain actors.
 ///
 /// A subclass lists its request types in `requests`, and has one public handler for each type:
@@ -198,7 +230,7 @@ class [[nodiscard(
 /// not refer to a local variable. A handler may instead return `coroutine<>` or
 /// `coroutine<Reply::Reader>`, and `co_await` calls, jobs, pauses and other coroutines. Other
 /// requests run meanwhile, and its parameters stay valid until it ends. Requests arrive at
-/// most once, and each actor's in order.
+/// most once, and each actor's in order. The send of an entity arrives at least once.
 ///
 /// If a handler, or a callback of its calls, jobs and timers, throws `rejected` or `unavailable`,
 /// or does not catch a `call_failure`, only its request fails. Any other exception is an internal
@@ -209,9 +241,9 @@ class [[nodiscard(
 ///
 /// Handlers and callbacks run one at a time on the node's event loop, and must not block. The
 /// member functions of this class throw std::logic_error in the constructor, in a job and on other
-/// threads. Coroutines, timers, calls, watches and jobs end with the actor, or have their results
-/// dropped. The object is destroyed once its running jobs have returned. docs/write/actors.md is
-/// the guide.
+/// threads. Coroutines, timers, calls, watches, monitors and jobs end with the actor, or have their
+/// results dropped. The object is destroyed once its running jobs have returned.
+/// docs/write/actors.md is the guide.
 class actor : public understudy::caller {
  public:
   /// The request types that the actor handles. Clients outside the cluster can send these types
@@ -229,6 +261,9 @@ class actor : public understudy::caller {
   static constexpr unsigned concurrency = 4;
   /// Redeclare to change how many jobs run_job() accepts beyond `concurrency`. May be 0.
   static constexpr unsigned queued_jobs_max = 256;
+  /// Redeclare as true to receive the sends of one entity one at a time, in the order of sending,
+  /// as effect::in_order describes. Calls are not affected.
+  static constexpr bool in_order = false;
   /// @internal Distinguishes plain actors from entities and effects.
   static constexpr auto kind_of_receiver = detail::receiver_kind::actor;
 
@@ -263,6 +298,13 @@ class actor : public understudy::caller {
   /// @warning An awaitable of your own, such as a lock, may resume a coroutine inside another
   ///   request, whose caller then shows. Copy the result before such a `co_await`.
   principal caller() const;
+  /// If an entity has sent the request that this code serves, returns the id that all attempts of
+  /// that send share, like effect::id(). Returns an empty string for a call. See caller() for where
+  /// the request is known.
+  std::string send_id() const;
+  /// Returns the effect::sequence_number() of that send, or 0 for a call.
+  /// @throws std::logic_error for a send, unless the class declares `in_order`.
+  std::uint64_t sequence_number() const;
   /// Returns the time of the node's monotonic clock, which is virtual in a simulation.
   time_point now() const;
   /// Runs `f()` in this actor after `delay`. The timer is not durable, and ends with the actor.
@@ -291,6 +333,20 @@ class actor : public understudy::caller {
     return {submit_job(std::move(work), std::is_invocable_v<Closure&, std::stop_token>), slot};
   }
 
+  /// Sets a monitor, which completes once, when an instance has ended or can no longer be reached.
+  ///
+  /// The monitor finds its instance as a call would, and in order with this actor's calls to `of`.
+  /// If a later call reaches an instance that then ends, the monitor therefore always completes. It
+  /// is unreachable if no instance runs within `request_timeout_ms`, and it ends with this actor.
+  /// @param of a singleton, or an actor on a named node.
+  /// @throws std::invalid_argument if `of` stands for any instance, or is not part of the program.
+  template <class T>
+  [[nodiscard]] monitor_handle monitor(const ref<T>& of) {
+    static_assert(T::kind_of_receiver == detail::receiver_kind::actor,
+                  "monitor() takes a plain actor: an entity never ends, and can be watched");
+    return start_monitor({typeid(T).name(), of.key()});
+  }
+
   /// Calls `f(reachable)` in this actor with the names of the reachable nodes: first with the own
   /// node alone, and then after each change. A node that restarts always leaves the set first.
   void watch_nodes(shared_function<void(const std::set<std::string>& reachable)> f);
@@ -309,6 +365,9 @@ class actor : public understudy::caller {
   /// Like scope(), and logs the use in a destructor, after which no callback runs.
   detail::actor_scope& scope_for_callback(const char* member) const;
   detail::call_transport& transport() final;
+  /// Returns the origin of the request that this code serves. Throws like scope().
+  const detail::request_origin& origin(const char* member) const;
+  monitor_handle start_monitor(detail::call_address of);
   std::shared_ptr<detail::call_state> submit_job(kj::Function<void(std::stop_token)> work,
                                                  bool observes_stop);
 

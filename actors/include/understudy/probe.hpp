@@ -26,6 +26,8 @@ class probed {
   owned_reader<Message> request() const { return message_->body().template getAs<Message>(); }
   /// Returns the value that effect::id() has for this message.
   std::string id() const { return message_->id(); }
+  /// Returns the value of effect::sequence_number(), or 0 unless the receiver declares `in_order`.
+  std::uint64_t sequence_number() const { return message_->sequence_number; }
   /// Returns true if the entity in `alone` has cancelled this request to a handler with a
   /// responder. The entity has then received an abandoned answer, and a later response is dropped.
   bool cancelled() const { return message_->is_cancelled; }
@@ -105,6 +107,14 @@ class probe {
     if (!notify) throw std::logic_error{state_->name + " has no watcher of this state or query"};
     notify(to_bytes(built));
   }
+
+  /// For an actor that a plain actor in `alone` monitors: completes the monitors, as in
+  /// `end_instance({end_reason::failed, "no database"})`. The probe then stands for the next
+  /// instance.
+  /// @throws std::logic_error if no monitor is running.
+  void end_instance(const instance_end& how = {}) const { state_->end_instance(how); }
+  /// Returns the number of running monitors of this receiver.
+  std::size_t monitor_count() const { return state_->monitor_count(); }
 
  private:
   std::shared_ptr<detail::probe_state> state_;

@@ -2,6 +2,7 @@
 /// The chat's logins: JSON Web Tokens (RFC 7519) that all nodes sign and check with one key.
 
 #include <understudy/app.hpp>
+#include <understudy/config_reader.hpp>
 
 #include <jwt.h>
 
@@ -77,5 +78,15 @@ struct reception : us::actor {
     out.setToken(sign(login.getName().cStr(), std::chrono::hours{1}, key));
   }
 };
+
+/// Returns the `key` of the table `[login]`, or an empty string if there is no such table.
+inline std::string read_key(const us::toml_reader& file) {
+  const auto login = file.table("login");
+  if (!login) return {};
+  login->allow_only({"key"});
+  const auto key = login->with_variables().string("key");
+  if (key.size() < 32) login->fail("key", "must have at least 32 bytes");
+  return key;
+}
 
 }  // namespace chat_rooms

@@ -1,21 +1,10 @@
 #include <understudy/app.hpp>
-#include <understudy/config_reader.hpp>
 
 #include "apps/samples/chat/chat.hpp"
 #include "apps/samples/chat/embedded_file.hpp"
 #include "apps/samples/chat/login.hpp"
 
 namespace us = understudy;
-
-/// Returns the `key` of the table `[login]`, or an empty string if there is no such table.
-std::string read_key(const us::toml_reader& file) {
-  const auto login = file.table("login");
-  if (!login) return {};
-  login->allow_only({"key"});
-  const auto key = login->with_variables().string("key");
-  if (key.size() < 32) login->fail("key", "must have at least 32 bytes");
-  return key;
-}
 
 int main(int argc, char** argv) {
   const us::page page{"text/html", std::string{embedded_file("chat.html")}};
@@ -29,6 +18,6 @@ int main(int argc, char** argv) {
         .pages = {{"/", page}, {"/chat", page}},
         .authenticate = [key](auto& headers) { return chat_rooms::authenticate(headers, key); },
         .config_tables = {"login"},
-        .read_config = [&key](auto& file, auto&) { key = read_key(file); }};
+        .read_config = [&key](auto& file, auto&) { key = chat_rooms::read_key(file); }};
   });
 }

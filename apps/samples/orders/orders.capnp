@@ -27,6 +27,9 @@ struct Decide { approve @0 :Bool; }
 struct Cancel {}
 struct Timeout {}
 
+# To a screener.
+struct Screen { count @0 :UInt32; total @1 :UInt32; }
+
 # To the bank and the warehouse.
 struct Charge { order @0 :Text; amount @1 :UInt32; }
 struct Refund { order @0 :Text; }

@@ -2,6 +2,7 @@
 /// An order as a saga: reserve the stock, wait for an approval, charge, and ship. If a step fails,
 /// the earlier steps are undone. `Place` returns the final outcome, even days and failovers later.
 
+#include <understudy/app.hpp>
 #include <understudy/steps.hpp>
 
 #include <kj/encoding.h>
@@ -66,6 +67,15 @@ struct partners : us::effect {
   std::string url_;
 };
 
+/// Checks large orders for fraud. It runs on each node, and any instance can take an order.
+struct screener : us::actor {
+  using messages = us::list<Screen>;
+
+  void on(Screen::Reader in) {
+    if (in.getTotal() / in.getCount() > 1'000'000) throw us::rejected{"the price is implausible"};
+  }
+};
+
 /// One order. The client chooses the key.
 struct order : us::steps<order, Order> {
   using requests = us::list<Place, Decide, Cancel>;
@@ -99,7 +109,11 @@ struct order : us::steps<order, Order> {
   void release() { send<Restock>(us::ref<product>{read().getSku()}).setCount(read().getCount()); }
 
   void ask_manager() {
-    if (read().getTotal() > 1000) timer<Timeout>(24h);  // The step waits.
+    if (read().getTotal() <= 1000) return;
+    auto screen = send<Screen>(us::ref<screener>{});
+    screen.setCount(read().getCount());
+    screen.setTotal(read().getTotal());
+    timer<Timeout>(24h);  // The step waits.
   }
   void on(Decide::Reader decide) {
     require_step("approve");
@@ -134,13 +148,17 @@ struct order : us::steps<order, Order> {
   }
 };
 
-/// Creates the service. The names appear in URLs: /api/v1/services/orders/order/KEY.
-inline us::service orders() {
+/// Creates the program. The names appear in URLs: /api/v1/services/orders/order/KEY.
+inline us::app orders_with(std::string partners_url) {
   us::service service{"orders"};
-  service.add<order>("order").add<product>("product");
+  service.add<order>("order").add<product>("product").add<partners>("partners", partners_url);
+  return {
+      .name = "orders", .services = {service}, .actors = {us::on_each_node<screener>("screener")}};
+}
+
+inline us::app orders() {
   const char* url = std::getenv("ORDERS_PARTNERS_URL");
-  service.add<partners>("partners", std::string{url != nullptr ? url : ""});
-  return service;
+  return orders_with(url != nullptr ? url : "");
 }
 
 }  // namespace order_shop

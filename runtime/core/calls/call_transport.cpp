@@ -216,4 +216,8 @@ void watch_state::cancel() {
   settle();
 }
 
+monitor_token call_transport::start_monitor(monitor_request) {
+  throw std::logic_error{"only a plain actor can set a monitor"};
+}
+
 }  // namespace understudy::detail

@@ -4,6 +4,7 @@
 
 #include <understudy/options.hpp>
 
+#include "runtime/core/calls/instance_end.hpp"
 #include "runtime/core/calls/outcome.hpp"
 #include "runtime/core/calls/owned_reader.hpp"
 #include "runtime/core/calls/principal.hpp"
@@ -62,11 +63,22 @@ class running_request {
   std::atomic<bool> may_have_written_{false};
 };
 
+/// Where a request to a plain actor comes from.
+struct request_origin {
+  principal caller = {};
+  /// These two members are set if the request is an attempt of an entity's send. See
+  /// actor::send_id() and actor::sequence_number().
+  std::string send_id = {};
+  std::uint64_t sequence_number = 0;
+};
+/// Null stands for the default values, which most requests have.
+using shared_origin = std::shared_ptr<const request_origin>;
+
 /// Sets the request on whose behalf this thread runs, while the object exists.
 struct request_scope {
-  explicit request_scope(std::shared_ptr<running_request> own, shared_principal own_caller = {},
+  explicit request_scope(std::shared_ptr<running_request> own, shared_origin own_origin = {},
                          bool after_timer = false)
-      : request(std::move(own)), caller(std::move(own_caller)), follows_timer(after_timer) {}
+      : request(std::move(own)), origin(std::move(own_origin)), follows_timer(after_timer) {}
   ~request_scope() { innermost = outer; }
   static std::shared_ptr<running_request> current() {
     return innermost ? innermost->request : nullptr;
@@ -75,7 +87,7 @@ struct request_scope {
   static inline thread_local const request_scope* innermost = nullptr;
   const std::shared_ptr<running_request> request;
   /// Outlasts `request`, so that a callback after the reply still acts for the same caller.
-  const shared_principal caller;
+  const shared_origin origin;
   /// A timer often serves later requests too, as one does that saves a batch. Its jobs must
   /// therefore run even if the caller of this request has left.
   const bool follows_timer;
@@ -91,7 +103,7 @@ class request_link {
     request_link link;
     if (const auto* scope = request_scope::innermost) {
       link.request_ = scope->request;
-      link.caller_ = scope->caller;
+      link.origin_ = scope->origin;
       link.follows_timer_ = scope->follows_timer;
     }
     return link;
@@ -105,7 +117,7 @@ class request_link {
 
   std::shared_ptr<running_request> lock() const { return request_.lock(); }
   /// Makes this thread run for the request, while the result exists.
-  request_scope enter() const { return request_scope{lock(), caller_, follows_timer_}; }
+  request_scope enter() const { return request_scope{lock(), origin_, follows_timer_}; }
   /// Runs `code` for the request. An exception ends the request, and goes on to fail the actor.
   void run(kj::FunctionParam<void()> code) const;
   /// Like run(), but an expected failure ends only the request. After a reply, nobody would learn
@@ -114,7 +126,7 @@ class request_link {
 
  private:
   std::weak_ptr<running_request> request_;
-  shared_principal caller_;
+  shared_origin origin_;
   bool follows_timer_ = false;
 };
 
@@ -169,7 +181,8 @@ struct call_request {
   submit_options options = {};
   /// If set, the call runs no handler, and waits for the reply to the open request with this id.
   std::optional<std::string> resume = {};
-  std::uint64_t type_id = 0;  ///< The id of `type`, or 0 without a `body`.
+  std::uint64_t type_id = 0;   ///< The id of `type`, or 0 without a `body`.
+  std::uint64_t instance = 0;  ///< See execute_request::instance.
 };
 
 /// Throws `rejected` unless `id` has the form of an open request's id.
@@ -258,6 +271,17 @@ struct watch_state {
   void settle();
 };
 
+/// One monitor of an instance of a plain actor.
+struct monitor_request {
+  call_address of;
+  /// Runs at most once, and is the last function to run.
+  shared_function<void(const instance_end&)> on_end;
+  /// If set, receives the id of the instance to which the monitor has attached.
+  shared_function<void(std::uint64_t instance)> on_attached = {};
+};
+/// Keeps a monitor running. Destroy it on the event loop.
+using monitor_token = std::shared_ptr<void>;
+
 class call_transport {
  public:
   virtual ~call_transport() = default;
@@ -265,6 +289,9 @@ class call_transport {
   virtual std::shared_ptr<call_state> start_call(call_request request) = 0;
   /// Starts a watch. Throws std::invalid_argument if the address is invalid.
   virtual void start_watch(std::shared_ptr<watch_state> watch) = 0;
+  /// Starts a monitor, whose functions run in later tasks of the calling actor. Only the transports
+  /// of plain actors implement this. Throws std::invalid_argument if the address is invalid.
+  virtual monitor_token start_monitor(monitor_request request);
 };
 
 }  // namespace understudy::detail

@@ -98,6 +98,12 @@ constexpr bool replies_later =
     std::is_constructible_v<typename find_handler<T, typename Message::Reader>::second,
                             invocation&>;
 
+/// True if the class `T` declares `in_order` as true.
+template <class T>
+constexpr bool runs_in_order = requires {
+  requires T::in_order;
+};
+
 // An `answer<M, Reply>` does not name the receiver of `M`, and send() does not know the class of
 // the sender. The two meet at the sender's state type: send() instantiates a send_record, which
 // defines the function that a send_tag declares (friend injection). The check therefore covers the
@@ -327,6 +333,12 @@ constexpr void check_settings() {
   };
   static_assert(!has_job_queue || T::kind_of_receiver == receiver_kind::actor,
                 "only a plain actor has jobs: remove `queued_jobs_max`");
+  constexpr bool has_order = requires {
+    std::bool_constant<T::in_order>{};
+  };
+  static_assert(
+      !has_order || T::kind_of_receiver != receiver_kind::entity,
+      "the messages from one entity to another always keep their order: remove `in_order`");
 }
 
 /// Fails to compile if the `Args` from which a node constructs each new object include a view.
@@ -348,6 +360,7 @@ receiver_info describe_receiver(std::string name, const WithReceiver& with_recei
                 "using requests = understudy::list<...> or using messages = understudy::list<...>");
   check_settings<T>();
   receiver_info info{T::kind_of_receiver, std::move(name), typeid(T).name()};
+  info.is_in_order = runs_in_order<T>;
   add_handlers<T>(info, typename T::requests{}, true, with_receiver);
   add_handlers<T>(info, typename T::messages{}, false, with_receiver);
   return info;
@@ -382,6 +395,13 @@ inline const bool timer_registration =
 template <class State, class Row>
 inline const bool row_registration =
     (usage_of_state<State>().rows.push_back(capnp::Schema::from<Row>()), true);
+template <class State, class Message, class Reply>
+inline const bool actor_message_registration =
+    (usage_of_state<State>().actor_messages.emplace_back(capnp::Schema::from<Message>(),
+                                                         capnp::Schema::from<Reply>()),
+     true);
+template <class State>
+inline const bool order_registration = (usage_of_state<State>().sends_in_order = true);
 
 /// True if an entity with the state type `State` sends `Message` to an effect, so that cancel() may
 /// name that type. Set like uses_messages.

@@ -5,6 +5,7 @@
 #include <kj/encoding.h>
 
 #include <algorithm>
+#include <stdexcept>
 
 namespace understudy::detail {
 
@@ -21,6 +22,13 @@ void check_entity_key(std::string_view key) {
   if (!is_valid_utf8 || key.find('\0') != std::string_view::npos)
     throw rejected{"the key of an entity must be UTF-8 text without a zero byte, but is " +
                    quote_key(key)};
+}
+
+std::uint64_t require_sequence_number(std::uint64_t number) {
+  if (number == 0)
+    throw std::logic_error{
+        "sequence_number() needs `static constexpr bool in_order = true;` in the receiver's class"};
+  return number;
 }
 
 capnp::AnyPointer::Reader staged_state::read() {

@@ -36,6 +36,10 @@ constexpr std::size_t entity_key_bytes_max = 1024;
 /// text.
 void check_entity_key(std::string_view key);
 
+/// Returns the sequence number of a send. Throws std::logic_error if it is 0, which stands for
+/// none.
+std::uint64_t require_sequence_number(std::uint64_t number);
+
 class table_access;
 
 /// A call of send(), send_each() or timer().
@@ -44,8 +48,9 @@ struct outgoing_message {
   std::string key = {};                  ///< The receiver's key.
   capnp::StructSchema type = {};
   std::string name = {};
-  std::int64_t due_ms = 0;  ///< The time of a timer. The deadline of an effect, or 0.
-  bool is_for_effect = false;
+  std::int64_t due_ms = 0;            ///< The time of a timer. The deadline of an effect, or 0.
+  bool is_for_effect = false;         ///< Also for a plain actor, whose attempts are calls.
+  bool is_in_order = false;           ///< See effect::in_order.
   bool may_stay_open = false;         ///< True if the receiver's handler takes a responder.
   table_access* receivers = nullptr;  ///< For send_each(): the table whose keys are the receivers.
 };
@@ -163,8 +168,9 @@ struct invocation {
   staged_state state;
   entity_actions* actions = nullptr;  ///< Set for an entity.
 
-  std::uint32_t attempt = 1;  ///< For an effect: the number of this attempt.
-  std::stop_token stop = {};  ///< For an effect: tells that the result is no longer needed.
+  std::uint32_t attempt = 1;          ///< For an effect: the number of this attempt.
+  std::uint64_t sequence_number = 0;  ///< For an effect that runs in order.
+  std::stop_token stop = {};          ///< For an effect: tells that the result is no longer needed.
   std::shared_ptr<http_transport> http = {};  ///< For an effect: carries its HTTP requests.
 
   void* actor = nullptr;  ///< The object of a plain actor.

@@ -36,10 +36,6 @@ struct principal {
   friend bool operator==(const principal&, const principal&) = default;
 };
 
-/// @internal The caller of a request, which all code that continues the request shares. Null if the
-///   caller has no name.
-using shared_principal = std::shared_ptr<const principal>;
-
 /// @internal Checks that `named` can be the caller of a request. The name and each group are 1 to
 ///   256 bytes of UTF-8, without commas, control characters and spaces at the ends. There are at
 ///   most 64 groups, of at most 4,096 bytes together.

@@ -11,6 +11,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace understudy {
@@ -72,6 +73,9 @@ struct state_usage {
   std::set<std::uint64_t> received;  ///< The type ids of the entities' timers and incoming sends.
   std::vector<capnp::StructSchema> timers;  ///< The types of the timers that the entities set.
   std::vector<capnp::StructSchema> rows;    ///< The row types of the tables that the entities use.
+  /// The type of each message that the entities send to a plain actor, with that of its reply.
+  std::vector<std::pair<capnp::StructSchema, capnp::StructSchema>> actor_messages;
+  bool sends_in_order = false;  ///< True if a class in `targets` declares `in_order`.
 };
 
 /// The start() or the stop() of a plain actor. Exactly one of the members is set.
@@ -92,6 +96,7 @@ struct receiver_info {
   bool public_state = false;
   bool tolerates_repeats = false;
   bool is_parallel = false;   ///< See entity::parallel.
+  bool is_in_order = false;   ///< See effect::in_order.
   bool is_singleton = false;  ///< True for a plain actor that runs on one node of the cluster.
   bool is_caf_actor = false;  ///< True for a plain actor that runs an ordinary CAF actor.
   /// True if the program contains a send() or timer() that involves this entity type.

@@ -3,6 +3,7 @@
 ///
 ///   RUNNING -> DONE or FAILED -> UNDOING -> UNDONE or NOT_UNDONE
 ///   FAILED  -> RUNNING
+///   DONE    -> FAILED, if the flow fails before it has left the step
 ///
 /// A step without anything to undo skips UNDOING. message::Flow::Step documents the members.
 

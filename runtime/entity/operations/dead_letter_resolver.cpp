@@ -2,8 +2,6 @@
 
 #include "runtime/entity/work/stored_work.hpp"
 
-#include <fmt/format.h>
-
 namespace understudy::entities {
 
 void dead_letter_resolver::replay(message::StoredMessage::Reader letter) {
@@ -14,7 +12,8 @@ void dead_letter_resolver::replay(message::StoredMessage::Reader letter) {
     handlers_.handle_again(letter);
 }
 
-/// An effect keeps its id and its limit of attempts. Its deadline has passed, and is dropped.
+/// An effect keeps its id, its sequence number and its limit of attempts. Its deadline has passed,
+/// and is dropped.
 void dead_letter_resolver::send_again(message::StoredMessage::Reader letter) {
   // An answer travels against the direction of its send.
   const bool is_reversed = is_answer(letter);
@@ -35,7 +34,7 @@ void dead_letter_resolver::send_again(message::StoredMessage::Reader letter) {
 
   const receiver_name receiver{to.getService().cStr(), to.getName().cStr()};
   if (is_for_effect) {
-    outbox_.start_effect(fmt::format("{}/{}", receiver.service, receiver.name), fill);
+    outbox_.start_effect(destination_of_effect(receiver, text_of(to.getKey())), fill);
     return;
   }
   const auto partition = outbox_.environment().partition_of(receiver, text_of(to.getKey()));

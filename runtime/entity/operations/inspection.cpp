@@ -283,6 +283,13 @@ class operator_operation {
     return true;
   }
 
+  bool awaits_turn(std::string_view effect) const {
+    return owner_.index.with(records_.records().partition().index, [&](const partition_work& work) {
+      const auto queue = work.effects.find(effect_destination(effect));
+      return queue != work.effects.end() && queue->second.awaits_turn(effect);
+    });
+  }
+
   /// Adds `work` to the results, with the reason why it waits. Returns true, for search().
   bool add_work(section part, const std::string& name, StoredMessage::Reader work) {
     // Only the receiver's service knows whether it could handle the work.
@@ -292,6 +299,8 @@ class operator_operation {
     std::string reason = may_wait ? dispatcher_.reason_to_wait(work).value_or("") : "";
     if (part == section::aside)
       reason = "set aside: " + (reason.empty() ? "follows the entity's earlier messages" : reason);
+    if (part == section::sent && awaits_turn(effect_of_sent(name)))
+      reason = "follows the entity's earlier sends";
 
     // Leave out the large parts, so that a page of results stays small.
     auto shown = edited_copy(work, [](auto copy) {

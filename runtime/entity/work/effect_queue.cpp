@@ -1,28 +1,35 @@
 #include "runtime/entity/work/effect_queue.hpp"
 
+#include "messages/text.hpp"
+#include "runtime/service/hidden_keys.hpp"
+
 #include <algorithm>
 
 namespace understudy::entities {
 
-/// Files `effect` in its line or among the absent ones, and adds it to the totals.
+/// Adds `effect` to the totals. If it is its turn, files it in its line or among the absent ones.
 void effect_queue::link(std::string_view name, const item& effect) {
+  if (effect.failed_attempts > 0) ++failed_count_;
+  bytes_ += effect.bytes;
+  if (effect.awaits_turn) return;
+
   if (effect.returns_at)
     absent_.emplace(*effect.returns_at, name);
   else
     lines_[static_cast<std::size_t>(effect.line)].emplace(effect.due_ms, name);
   if (effect.line == effect_line::first_attempts) ++first_attempt_count_;
-  if (effect.failed_attempts > 0) ++failed_count_;
-  bytes_ += effect.bytes;
 }
 
 void effect_queue::unlink(std::string_view name, const item& effect) {
+  if (effect.failed_attempts > 0) --failed_count_;
+  bytes_ -= effect.bytes;
+  if (effect.awaits_turn) return;
+
   if (effect.returns_at)
     absent_.erase({*effect.returns_at, name});
   else
     lines_[static_cast<std::size_t>(effect.line)].erase({effect.due_ms, name});
   if (effect.line == effect_line::first_attempts) --first_attempt_count_;
-  if (effect.failed_attempts > 0) --failed_count_;
-  bytes_ -= effect.bytes;
 }
 
 template <class Edit>
@@ -56,6 +63,7 @@ void effect_queue::put(std::string_view name, message::StoredMessage::Reader eff
                                                  .rank = arrival,
                                                  .bytes = static_cast<std::uint32_t>(bytes)});
     link(added.first->first, added.first->second);
+    if (effect.getSequenceNumber() != 0) add_to_sender(added.first->first, effect.getSender());
   }
 
   // A record with failures belongs to the retries.
@@ -75,7 +83,38 @@ void effect_queue::erase(std::string_view name) {
   const auto found = items_.find(name);
   if (found == items_.end()) return;
   unlink(found->first, found->second);
+  if (auto* sender = found->second.sender) remove_from_sender(name, *sender);
   items_.erase(found);
+}
+
+/// A scan finds the records in any order, so the new effect may also be its sender's oldest.
+void effect_queue::add_to_sender(std::string_view name, message::EntityAddress::Reader from) {
+  auto& sender =
+      *senders_.try_emplace(owner_name(from.getName().cStr(), text_of(from.getKey()))).first;
+  auto& names = sender.second;
+  const bool is_oldest = names.empty() || by_send_time{}(name, *names.begin());
+  if (is_oldest && !names.empty())
+    change(*names.begin(), [](item& later) { later.awaits_turn = true; });
+
+  names.insert(name);
+  change(name, [&](item& added) {
+    added.sender = &sender;
+    added.awaits_turn = !is_oldest;
+  });
+}
+
+void effect_queue::remove_from_sender(std::string_view name, sender_map::value_type& sender) {
+  auto& names = sender.second;
+  names.erase(name);
+  if (names.empty())
+    senders_.erase(senders_.find(sender.first));
+  else
+    change(*names.begin(), [](item& oldest) { oldest.awaits_turn = false; });
+}
+
+bool effect_queue::awaits_turn(std::string_view name) const {
+  const auto found = items_.find(name);
+  return found != items_.end() && found->second.awaits_turn;
 }
 
 void effect_queue::hold(std::string_view name, time_point until) {

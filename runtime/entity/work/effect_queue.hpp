@@ -8,6 +8,9 @@
 ///
 /// The order follows from the records, so a new leader continues with the same order. Only the
 /// relay knows how long an effect must still wait, and takes the effect out of its line until then.
+///
+/// An effect with a sequence number runs in order. Of these, only each sender's oldest is in a
+/// line. The others *await their turn*, which comes when the earlier records are erased.
 
 #include "runtime/ports/clock.hpp"
 
@@ -71,6 +74,10 @@ class effect_queue {
   /// Returns true if first attempts wait for a permit, and not merely for the relay's next pass.
   bool has_backlog() const { return has_backlog_ && waiting_count() > 0; }
   bool contains(std::string_view name) const { return items_.contains(name); }
+  /// Returns true if the effect `name` waits for an earlier effect of its sender.
+  bool awaits_turn(std::string_view name) const;
+  /// Returns true if any effect runs in order.
+  bool has_ordered_effects() const { return !senders_.empty(); }
   std::size_t size() const { return items_.size(); }
   /// Returns the number of effects whose first attempt is waiting or running.
   std::size_t first_attempt_count() const { return first_attempt_count_; }
@@ -81,6 +88,15 @@ class effect_queue {
   std::int64_t oldest_ms() const { return items_.begin()->second.created_ms; }
 
  private:
+  /// Orders names by the time of their send. Their numbers grow beyond the padding in the end.
+  struct by_send_time {
+    bool operator()(std::string_view a, std::string_view b) const {
+      return std::pair{a.size(), a} < std::pair{b.size(), b};
+    }
+  };
+  /// The names of the effects that run in order, by the owner_name() of their sender.
+  using sender_map = std::map<std::string, std::set<std::string_view, by_send_time>>;
+
   struct item {
     std::int64_t created_ms;
     std::int64_t due_ms;  ///< The place in the line, by the partition's clock.
@@ -91,6 +107,8 @@ class effect_queue {
     std::uint32_t backoff_number = 0;   ///< The argument of the running back_off(), or 0.
     bool is_brought_forward = false;
     effect_line line = effect_line::first_attempts;
+    bool awaits_turn = false;
+    sender_map::value_type* sender = nullptr;  ///< Null unless the effect runs in order.
   };
 
   /// Calls `edit(item&)` for the effect `name`, if it exists, and files the effect again.
@@ -98,11 +116,15 @@ class effect_queue {
   void change(std::string_view name, Edit edit);
   void link(std::string_view name, const item& effect);
   void unlink(std::string_view name, const item& effect);
+  /// `name` must point into `items_`.
+  void add_to_sender(std::string_view name, message::EntityAddress::Reader from);
+  void remove_from_sender(std::string_view name, sender_map::value_type& sender);
 
   /// The name of an effect's record ends with the time of its send. The sets point to these names.
   std::map<std::string, item, std::less<>> items_;
   std::array<std::set<std::pair<std::int64_t, std::string_view>>, 2> lines_;  ///< By effect_line.
   std::set<std::pair<time_point, std::string_view>> absent_;
+  sender_map senders_;
   std::uint64_t bytes_ = 0;
   std::size_t first_attempt_count_ = 0;
   std::size_t failed_count_ = 0;

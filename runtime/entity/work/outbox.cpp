@@ -55,10 +55,22 @@ void copy_marks(message::StoredMessage::Reader from, message::StoredMessage::Bui
   to.setPurpose(from.getPurpose());
   to.setNeedsHandler(from.getNeedsHandler());
   effect_limits::read(from).write(to);
+  to.setSequenceNumber(from.getSequenceNumber());
 }
 
 std::string timer_name(std::string_view owner, std::uint64_t type, std::string_view name) {
   return std::string{owner}.append(sortable_hex(type)).append(name);
+}
+
+std::string destination_of_effect(receiver_name to, std::string_view node) {
+  if (node.empty()) return fmt::format("{}/{}", to.service, to.name);
+  return fmt::format("{}/{}[{}]", to.service, to.name, node);
+}
+
+receiver_name receiver_of_destination(std::string_view destination) {
+  const auto slash = destination.find('/');
+  const auto rest = destination.substr(slash + 1);
+  return {destination.substr(0, slash), rest.substr(0, rest.find('['))};
 }
 
 std::string_view effect_of_sent(std::string_view sent) {
@@ -157,6 +169,16 @@ void outbox::save_serial() {
   const auto serial = std::exchange(unsaved_serial_, 0);
   put(section::serial, "",
       serialize<message::ChannelPosition>([serial](auto position) { position.setNumber(serial); }));
+}
+
+std::uint64_t outbox::next_sequence_number() {
+  // A plain counter would go back in a restore, and the outside system would ignore the new writes.
+  const auto now_us = static_cast<std::uint64_t>(records_.now_ms()) * 1000;
+  const auto last = stored_position(get(section::serial, sequence_counter_name))->getNumber();
+  const auto number = std::max(last + 1, now_us);
+  put(section::serial, sequence_counter_name,
+      serialize_trimmed<message::ChannelPosition>([number](auto out) { out.setNumber(number); }));
+  return number;
 }
 
 std::string outbox::next_message(section part, const std::string& name,

@@ -20,6 +20,9 @@ namespace understudy::entities {
 /// An upper bound for the bytes that the hidden records add to the body of one message.
 inline constexpr std::size_t message_overhead_bytes = 768;
 
+/// The record in the section `serial` that holds the last result of next_sequence_number().
+inline constexpr std::string_view sequence_counter_name = "sequence";
+
 /// Throws `rejected`, with a text that starts with `subject`, if `bytes` exceeds `bytes_max`.
 void check_size(std::string_view subject, std::size_t bytes, std::size_t bytes_max);
 /// Copies the fields by which a sender recognizes its send, and with which it can repeat the send.
@@ -59,6 +62,10 @@ class outbox {
   /// leader-follower replication, and a call of save_serial() before the request ends.
   std::uint64_t next_serial();
   void save_serial();
+  /// Returns the number for the next send that runs in order: the larger of the last number plus
+  /// one and the time in microseconds. One counter serves the whole partition, so it outlasts an
+  /// entity's erase(). Needs leader-follower replication.
+  std::uint64_t next_sequence_number();
   /// Calls `write`, which writes through `other` to the same view, as if `other` were this object.
   void write_through(outbox& other, kj::FunctionParam<void()> write);
 
@@ -69,7 +76,7 @@ class outbox {
   /// Sends the answer to `pending`, for which can_answer() must hold. `set_result` writes the
   /// outcome.
   void answer(message::StoredMessage::Reader pending, const message_filler& set_result);
-  /// Stores a message for the effect `destination`, which is `SERVICE/EFFECT`.
+  /// Stores a message for `destination`, a result of destination_of_effect().
   /// @returns the name of the effect's record.
   std::string start_effect(const std::string& destination, const message_filler& fill);
   /// Returns how many attempts of the effect `name`, whose record is `pending`, may have started.
@@ -113,6 +120,11 @@ class outbox {
 /// Returns the name of the record of a timer, or the prefix of the names in the section `sent` for
 /// the effects with this type and name. `owner` is a result of owner_name().
 std::string timer_name(std::string_view owner, std::uint64_t type, std::string_view name);
+/// Returns the name of the queue of an effect: `SERVICE/EFFECT`, `SERVICE/ACTOR`, or with a `node`
+/// `SERVICE/ACTOR[NODE]`. Each node has its own queue, so that a dead node delays no other.
+std::string destination_of_effect(receiver_name to, std::string_view node);
+/// Returns the receiver in a result of destination_of_effect(). It points into `destination`.
+receiver_name receiver_of_destination(std::string_view destination);
 /// Returns the name of the effect's record to which the name `sent` in the section `sent` refers.
 std::string_view effect_of_sent(std::string_view sent);
 

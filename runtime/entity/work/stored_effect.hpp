@@ -2,7 +2,7 @@
 /// The fields of a message::StoredMessage that concern an effect.
 ///
 /// A new option of an effect needs a member of send_options, a field of the schema, and its lines
-/// in effect_limits. The structured bindings below do not compile while they lack a member.
+/// in effect_limits. The structured bindings and the braced lists below do not compile without it.
 
 #include <understudy/entity.hpp>
 
@@ -17,22 +17,18 @@ struct effect_limits {
   static constexpr duration default_backoff_min = std::chrono::milliseconds{100};
   static constexpr duration default_backoff_max = std::chrono::seconds{60};
 
-  std::uint32_t attempts_max = 0;    ///< 0 stands for no limit.
-  std::uint32_t backoff_ms_min = 0;  ///< 0 stands for the default, also in the next member.
-  std::uint32_t backoff_ms_max = 0;
+  std::uint32_t attempts_max;    ///< 0 stands for no limit.
+  std::uint32_t backoff_ms_min;  ///< 0 stands for the default, also in the next member.
+  std::uint32_t backoff_ms_max;
 
   static effect_limits of(const send_options& options) {
     // The name and the deadline are fields of all kinds of work.
     const auto& [name, attempts, within, delays] = options;
-    return {attempts, detail::delay_ms(delays.first), detail::delay_ms(delays.longest)};
+    const auto& [first, longest] = delays;
+    return {attempts, detail::delay_ms(first), detail::delay_ms(longest)};
   }
   static effect_limits read(message::StoredMessage::Reader stored) {
-    effect_limits found;
-    auto& [attempts, first_ms, longest_ms] = found;
-    attempts = stored.getAttemptsMax();
-    first_ms = stored.getBackoffMillisMin();
-    longest_ms = stored.getBackoffMillisMax();
-    return found;
+    return {stored.getAttemptsMax(), stored.getBackoffMillisMin(), stored.getBackoffMillisMax()};
   }
   void write(message::StoredMessage::Builder out) const {
     const auto& [attempts, first_ms, longest_ms] = *this;

@@ -14,7 +14,7 @@
 /// | timer        | timer          | envelope, marks, dueMillis; number is 0                      |
 /// | effect       | effect         | as a message, and effectId, dueMillis (the deadline),        |
 /// |              |                | attempts, failure, failedMillis, retryAtMillis,              |
-/// |              |                | isBroughtForward                                             |
+/// |              |                | isBroughtForward, sequenceNumber                             |
 /// | open request | request        | those of the message or call, and request, replyType,        |
 /// |              |                | isCancelled, childFlow                                       |
 /// | kept reply   | reply          | type, request, answer, replyType, errorCode                  |

@@ -491,10 +491,13 @@ void work_index::check_invariants(std::uint32_t partition) const {
   const std::lock_guard lock{mutex_};
   const auto& work = partitions_.at(partition);
   for (const auto& [name, backlog] : work.channels)
-    ensure(backlog.count > 0 && backlog.count <= backlog.last.number, name);
-  for (const auto& [name, queue] : work.effects) ensure(queue.size() > 0, name);
+    ensure(backlog.count <= backlog.last.number, name);
+
+  // The queues and the tally follow the same records, each in its own way.
+  std::uint64_t effect_count = 0;
+  for (const auto& [name, queue] : work.effects) effect_count += queue.size();
+  ensure(effect_count == work.tally.count(work_kind::effect), effect_count);
   ensure(work.kept_replies <= work.timers.size());
-  ensure(work.timers.next_wake_ms().has_value() == (work.timers.size() > 0));
   ensure(work.kept_replies > 0 || work.timers.bytes() == 0);
 }
 

@@ -77,7 +77,7 @@ struct backoff_range {
   std::chrono::duration<double, std::milli> longest = {};
 };
 
-/// The options of entity::send().
+/// The options of entity::send(). A send to a plain actor counts as an effect.
 struct send_options {
   /// A name of at most 1,024 bytes, which answer::name() returns and entity::cancel() takes.
   std::string name = {};
@@ -150,7 +150,7 @@ class answer {
   /// Returns the rejected::code() of the receiver's rejection, or the code with which the
   /// receiver's flow has failed. Returns an empty string if there is no such code.
   std::string error_code() const { return std::string{run_->answer.error_code}; }
-  /// Returns the key of the entity that answered, or an empty string for an effect.
+  /// Returns the key of the `ref` to which the message was sent.
   std::string key() const { return std::string{run_->answer.key}; }
 
  private:
@@ -272,8 +272,11 @@ class entity {
   /// ended it.
   bool is_open(text_view id) const { return run_->actions->is_open(id); }
 
-  /// Sends a message to an entity or an effect, once this handler's changes are committed. The
-  /// receiver may be in any partition and any service of the program.
+  /// Sends a message to an entity, an effect or a plain actor, once this handler's changes are
+  /// committed. The receiver may be in any partition and any service of the program.
+  ///
+  /// A send to a plain actor is an effect whose attempts are calls. It runs at least once, and is
+  /// retried until the actor's handler replies or throws `rejected`.
   /// @returns the Builder of the message, which is valid until the handler returns. The serialized
   ///   message may have at most 1 MiB.
   template <class Message, class To>
@@ -349,31 +352,34 @@ class entity {
   template <class Message, class To>
   capnp::AnyPointer::Builder add_message(const ref<To>& to, const send_options& options,
                                          detail::table_access* receivers = nullptr) {
-    static_assert(To::kind_of_receiver != detail::receiver_kind::actor,
-                  "an entity sends to entities and effects only; an actor can watch() the entity");
+    constexpr bool is_for_entity = To::kind_of_receiver == detail::receiver_kind::entity;
+    constexpr bool may_stay_open = is_for_entity && detail::replies_later<To, Message>;
     static_assert(detail::receives<To, Message>,
                   "the receiver does not list this message in `requests` or `messages`");
     (void)&detail::message_use_registration<State>;
     (void)sizeof(detail::send_record<State, Message, void>);
     (void)sizeof(detail::send_record<State, Message, detail::reply_of<To, Message>>);
     (void)&detail::target_registration<State, To>;
-    if constexpr (To::kind_of_receiver == detail::receiver_kind::entity) {
+    if constexpr (is_for_entity) {
       (void)&detail::message_use_registration<typename To::state_type>;
       (void)&detail::receipt_registration<typename To::state_type, Message>;
       (void)&detail::class_registration<To>;
     } else {
       (void)&detail::effect_use_registration<State, Message>;
     }
-    if constexpr (detail::replies_later<To, Message>)
-      (void)&detail::request_use_registration<State, Message>;
+    if constexpr (To::kind_of_receiver == detail::receiver_kind::actor)
+      (void)&detail::actor_message_registration<State, Message, detail::reply_of<To, Message>>;
+    if constexpr (detail::runs_in_order<To>) (void)&detail::order_registration<State>;
+    if constexpr (may_stay_open) (void)&detail::request_use_registration<State, Message>;
     return run_->actions->add_outgoing(
         {.receiver_class = typeid(To).name(),
-         .key = to.key(),
+         .key = To::kind_of_receiver == detail::receiver_kind::effect ? std::string{} : to.key(),
          .type = capnp::Schema::from<Message>(),
          .name = options.name,
          .due_ms = options.within.count() == 0 ? 0 : detail::time_after(now_ms(), options.within),
-         .is_for_effect = To::kind_of_receiver == detail::receiver_kind::effect,
-         .may_stay_open = detail::replies_later<To, Message>,
+         .is_for_effect = !is_for_entity,
+         .is_in_order = detail::runs_in_order<To>,
+         .may_stay_open = may_stay_open,
          .receivers = receivers},
         options);
   }
@@ -390,8 +396,8 @@ class entity {
 /// exception, the framework retries with exponential backoff until a limit of the send_options is
 /// reached. Throw `retry_after` to ask for a longer delay.
 ///
-/// An effect runs at least once, and messages are handled in any order. Two attempts can overlap
-/// after a failover, so pass id() to the other system as an idempotency key.
+/// An effect runs at least once, and in any order unless it declares `in_order`. Two attempts can
+/// overlap after a failover, so pass id() to the other system as an idempotency key.
 class effect {
  public:
   /// Always empty, because only entities can send to an effect.
@@ -400,6 +406,10 @@ class effect {
   using messages = list<>;
   /// Redeclare to change the maximum number of attempts that run on one node at the same time.
   static constexpr unsigned concurrency = 16;
+  /// Redeclare as true to run the sends of one entity one at a time, in the order of sending. The
+  /// next send begins once the previous one has ended in any way, and other entities do not wait.
+  /// The senders need leader-follower replication.
+  static constexpr bool in_order = false;
   /// @internal Distinguishes effects from entities and plain actors.
   static constexpr auto kind_of_receiver = detail::receiver_kind::effect;
 
@@ -410,6 +420,14 @@ class effect {
   /// Returns the number of this attempt, from 1. An attempt that a failover has interrupted does
   /// not count.
   std::uint32_t attempt() const { return run_->attempt; }
+  /// Returns a number that is the same for every attempt, and higher for each later send of the
+  /// same entity, also after erase(). The other system can so ignore the late attempt of an older
+  /// send. The number is at least the time of the send in microseconds since the Unix epoch, and
+  /// fits into a signed 64-bit integer.
+  /// @throws std::logic_error unless the class declares `in_order`.
+  std::uint64_t sequence_number() const {
+    return detail::require_sequence_number(run_->sequence_number);
+  }
   /// Returns a token that is stopped once the result of this attempt is no longer needed, because
   /// the effect was cancelled or parked, or has reached its deadline. A stop callback runs on the
   /// node's event loop, and must not block.

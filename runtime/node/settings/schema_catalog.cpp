@@ -160,6 +160,14 @@ void collect_receiver(layout_collector& layouts, const std::string& service_name
     layouts.add({service_name, fmt::format("a reply of \"{}\"", from.name), each.type()},
                 each.reply);
   }
+
+  // A send to a plain actor is stored by its sender, and so is the reply.
+  if (from.usage == nullptr) return;
+  for (const auto& [request, reply] : from.usage->actor_messages) {
+    const auto id = request.getProto().getId();
+    layouts.add({service_name, "a message to an actor", id}, request);
+    layouts.add({service_name, "a reply of an actor", reply.getProto().getId()}, reply);
+  }
 }
 
 void write_catalog_names(const stored_names& names, message::SchemaCatalog::Program::Builder to) {

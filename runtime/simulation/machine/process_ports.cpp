@@ -73,8 +73,7 @@ class log_port final : public log_sink {
           fields, [&](const log_field& each) { return each.name == name && each.value == value; });
     };
     // Fail the run, because the supervisor would otherwise restart the actor and hide the bug.
-    if (message == "actor_failed" && has_field("kind", "invariant"))
-      world.report_violation(incarnation_->name + ": " + text);
+    if (has_field("kind", "invariant")) world.report_violation(incarnation_->name + ": " + text);
     // No fault of a disk, a link or a process explains a stalled replica. A test that stalls a
     // replica on purpose names the work "injected".
     if (message == "replica_stalled" && !has_field("work", "injected"))

@@ -34,7 +34,7 @@ list(TRANSFORM pages REPLACE ".+" "docs/\\0.md")
 page_tests(cluster ${pages})
 
 # package_test installs the package, and builds the starter project against it.
-understudy_test_run(docs_examples_test LABEL package NEEDS apps_test
+understudy_test_run(docs_examples_test LABEL package NEEDS apps_test export_schemas
                     COMMAND sh ${here}/examples_test.sh ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR}/package/installed
                             ${CMAKE_BINARY_DIR}/schemas ${CMAKE_CXX_COMPILER})
 set_tests_properties(docs_first-service_test docs_examples_test PROPERTIES FIXTURES_REQUIRED starter)

@@ -93,17 +93,17 @@ struct parcel : us::steps<parcel, flows::Notes> {
 };
 
 /// Inserts the step "screen" before the approval. The step and its undo log a line.
-us::service upgraded_orders() {
+us::app upgraded_orders() {
   const auto logs = [](const char* text) {
     return [text](us::detail::invocation& run) { run.actions->log(text); };
   };
-  auto service = order_shop::orders();
-  auto& steps = us::detail::service_access::receivers(service).front().steps;
+  auto program = order_shop::orders();
+  auto& steps = us::detail::service_access::receivers(program.services.front()).front().steps;
   steps.insert(steps.begin() + 1, {"screen", "screen", logs("screened"), logs("screening undone")});
-  return service;
+  return program;
 }
 
-us::service selected_service() {
+us::app selected_program() {
   const auto* name = std::getenv("UNDERSTUDY_TEST_SERVICE");
   if (name != nullptr && name == std::string_view{"orders"}) return upgraded_orders();
   auto service = flows::flows_service().add<impatient>("impatient").add<patient>("patient");
@@ -111,11 +111,11 @@ us::service selected_service() {
   const std::string suffix = std::getenv("UNDERSTUDY_TEST_RENAMES") != nullptr ? "2" : "";
   service.add<container<1>>("box" + suffix).add<container<2>>("drawer" + suffix);
   if (std::getenv("UNDERSTUDY_TEST_NO_BREEDER") == nullptr) service.add<breeder>("breeder");
-  return service;
+  return {.name = service.name(), .services = {service}};
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  return us::main(argc, argv, selected_service);
+  return us::main(argc, argv, selected_program);
 }

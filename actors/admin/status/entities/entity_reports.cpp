@@ -112,8 +112,8 @@ std::vector<std::string> describe_waits(const entities::entity_host& host,
     const auto letter = fmt::format("the dead letter {}: {}", each.getDeadLetter().cStr(),
                                     work->getFailure().cStr());
     if (type.kind == work_kind::continuation) {
-      if (each.hasDeadLetter() && work->getStep() == flow.getDueNumber())
-        due += ", which is " + letter;
+      const auto due_number = entities::stored_continuation::read(*work).due_number;
+      if (each.hasDeadLetter() && due_number == flow.getDueNumber()) due += ", which is " + letter;
     } else if (work->getStep() != 0 && work->getStep() == step.getNumber()) {
       if (each.hasDeadLetter())
         waits.push_back(letter);
@@ -289,7 +289,7 @@ void write_work_item(message::WorkItem::Builder out, const entities::entity_host
   if (work.getName().size() > 0) out.setName(work.getName());
   out.setCreatedMillis(work.getCreatedMillis());
   if (!work.hasRequest()) out.setDueMillis(work.getDueMillis());
-  out.setAttempts(work.getAttempts());
+  if (type.kind != work_kind::continuation) out.setAttempts(work.getAttempts());
 }
 
 void write_work_items(const std::function<capnp::List<message::WorkItem>::Builder(unsigned)>& init,

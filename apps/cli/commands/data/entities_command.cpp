@@ -2,6 +2,7 @@
 // actors/admin/http/operator_api.hpp.
 
 #include "actors/admin/status/key_option.hpp"
+#include "actors/node/entity_setup.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/command_table.hpp"
 #include "apps/cli/commands/cluster_target.hpp"
@@ -268,7 +269,11 @@ class entities_client {
     if (words_.empty()) throw command_failure{"name an entity type; see --help"};
     std::set<std::pair<std::string, std::string>> all;
     for (const auto& service : application_.services)
-      for (const auto& each : service.receivers()) all.emplace(service.name(), each.name);
+      for (const auto& each : service.receivers()) {
+        all.emplace(service.name(), each.name);
+        for (const auto* actor : actors_addressed_by(each, application_))
+          all.emplace(service.name(), actor->name);
+      }
     const auto names = [&](const std::string& word) {
       return std::ranges::count(all, word, [](auto& each) { return each.second; });
     };

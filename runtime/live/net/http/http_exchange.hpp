@@ -2,7 +2,8 @@
 /// Takes one request from the handler's call to the end of the response. The exchange_driver has
 /// the rules for the fallback, long polls, the backpressure of streams, and the eviction of slow
 /// readers. It performs no I/O and reads no clock. Its two transports are a client's socket
-/// (http_server.cpp) and a call of serve() (local_http_server.cpp). Used only inside this folder.
+/// (http_connection.hpp) and a call of serve() (local_http_server.cpp). Used only inside this
+/// folder.
 
 #include "runtime/core/transport/socket.hpp"
 #include "runtime/live/net/http/http_server.hpp"

@@ -45,6 +45,21 @@ TEST_F(EffectQueue, KeepsThePlaceOfAnEffectUnlessItIsDeferred) {
   EXPECT_FALSE(queue.has_failures());
 }
 
+TEST_F(EffectQueue, OffersOnlyTheOldestOrderedEffectOfASenderInWhateverOrderTheyAreFound) {
+  for (const auto* name : {"100", "98", "99"}) {
+    capnp::MallocMessageBuilder record{32};
+    record.initRoot<message::StoredMessage>().setSequenceNumber(1);
+    queue.put(name, record.getRoot<message::StoredMessage>(), 1, 0);
+  }
+  for (const auto* name : {"98", "99", "100"}) {
+    EXPECT_EQ(front(effect_line::first_attempts), name);
+    queue.hold(name, now + 1s);
+    EXPECT_EQ(front(effect_line::first_attempts), "");
+    queue.erase(name);
+  }
+  EXPECT_FALSE(queue.has_ordered_effects());
+}
+
 TEST_F(EffectQueue, EndsABackoffForAnOperatorInEitherOrder) {
   put("a", 1, 10, true);
   queue.back_off("a", 1, 99, now + 24h);

@@ -223,7 +223,7 @@ struct caf_caller : us::caf_actor<void(End), void(EndInCallback)> {
 
 us::app endings_app() {
   return {.name = "endings",
-          .services = {us::service{"shop"}.add<shelf>("shelf")},
+          .services = {us::service{"shop"}.add<shelf>("shelf").last_write_wins<Add>()},
           .actors = {us::on_each_node<mute>("mute"), us::on_each_node<pool>("pool"),
                      us::on_each_node<idempotent_pool>("idempotent"),
                      us::on_one_node<singleton>("singleton"), caf_caller<pool>::define("to-pool"),

@@ -28,6 +28,53 @@ TEST(Listener, ForgetsANodeThatFails) {
   EXPECT_EQ(it->live, (std::set<std::string>{"a", "c"}));
 }
 
+struct dispatcher : us::actor {
+  using messages = us::list<Register, Locate>;
+  std::set<std::string> workers;
+
+  void on(Register::Reader worker) { workers.insert(worker.getNode()); }
+  void on(Locate::Reader, Location::Builder reply) { reply.setEpoch(workers.size()); }
+};
+
+struct worker : us::actor {
+  void start() { spawn(&worker::stay_registered); }
+
+  us::coroutine<> stay_registered() {
+    const us::ref<dispatcher> boss;
+    for (;;) {
+      const auto ended = monitor(boss);
+      const auto registered =
+          co_await call<Register>(boss, [this](auto r) { r.setNode(node().name); });
+      if (registered.done()) log((co_await ended).text);
+      ended.cancel();
+      co_await after(100ms);
+    }
+  }
+};
+
+TEST(RegisteredWorker, RegistersWithEachInstance) {
+  us::alone<worker> it{"a"};
+  const auto boss = it.probe(us::ref<dispatcher>{});
+  boss.expect<Register>().reply();
+  boss.end_instance({us::end_reason::failed, "no database"});
+  it.advance(100ms);
+  EXPECT_EQ(boss.expect<Register>().request().getNode(), "a");
+}
+
+TEST(RegisteredWorker, IsKnownToTheDispatcherAfterAllFaults) {
+  us::sweep({.fault_duration = 4s}, 4, [](const us::cluster_options& options) {
+    us::simulated_cluster cluster{options,
+                                  us::app{.name = "workers",
+                                          .actors = {us::on_each_node<worker>("worker"),
+                                                     us::on_one_node<dispatcher>("dispatcher")}}};
+    cluster.run_safety_phase();
+    cluster.run_liveness_phase();
+    cluster.advance(10s);
+    const auto listed = cluster.client_at("a").call<Locate>(us::ref<dispatcher>{}).wait();
+    EXPECT_EQ(listed.reply().getEpoch(), 3u);
+  });
+}
+
 struct scheduler : us::actor {
   using requests = us::list<Locate>;
 

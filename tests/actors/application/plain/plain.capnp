@@ -31,3 +31,10 @@ enum Ending {
 }
 struct End { how @0 :Ending; }
 struct EndInCallback { how @0 :Ending; }
+
+# See actor_sends_test.cpp and monitors_test.cpp.
+struct Notes { text @0 :Text; }
+struct Note { text @0 :Text; node @1 :Text; count @2 :UInt32 = 1; withinMillis @3 :UInt32; }
+struct Withdraw { text @0 :Text; }
+struct Erase {}
+struct Register { node @0 :Text; }

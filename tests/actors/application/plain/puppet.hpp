@@ -23,8 +23,8 @@ struct puppet : us::actor {
   using requests = us::list<Play, Locate>;
   static constexpr unsigned concurrency = 2;
   static constexpr unsigned queued_jobs_max = 3;
-  using actor::after, actor::caller, actor::log, actor::node, actor::now, actor::run_job,
-      actor::poster, actor::start_context, actor::watch_nodes;
+  using actor::after, actor::caller, actor::log, actor::monitor, actor::node, actor::now,
+      actor::run_job, actor::poster, actor::start_context, actor::watch_nodes;
 
   explicit puppet(script_list all) : scripts(std::move(all)) {}
   void on(Play::Reader play) { script{scripts->at(play.getScript())}(*this); }

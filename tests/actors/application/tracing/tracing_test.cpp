@@ -173,7 +173,7 @@ class traced_cluster {
  private:
   app make_app(const setup& chosen) {
     service shop{"shop"};
-    shop.add<runner>("runner").add<closed_door>("door");
+    shop.add<runner>("runner").add<closed_door>("door").last_write_wins<loops::Runs>();
     if (chosen.replication == replication_pattern::leader_follower)
       shop.add<carousel>("carousel")
           .add<crier>("crier")
@@ -182,7 +182,9 @@ class traced_cluster {
           .add<product>("product")
           .add<order_shop::partners>("partners",
                                      std::string{"https://user:secret@bank.example:8443"});
-    app made{.name = "shop", .services = {shop}};
+    app made{.name = "shop",
+             .services = {shop},
+             .actors = {on_each_node<order_shop::screener>("screener")}};
     made.on_commit = [this, id = parse_traceparent(sampled)->context.encode().substr(0, 16)](
                          const commit_event& event) {
       for (const auto& each : event.changes)
@@ -295,6 +297,9 @@ TEST(Tracing, FollowsAnOrderAcrossTheCrashOfItsLeader) {
   const std::string charge = open + " > order step charge";
   auto paths = cluster.paths();
   paths.erase(charge + " > partners.Charge > POST (error)");  // If it repeats the second attempt.
+  const std::string screening = open + " > order step approve > screener.Screen";
+  EXPECT_THAT(paths, Contains(screening));
+  std::erase_if(paths, [&](const auto& path) { return path.starts_with(screening); });
   EXPECT_THAT(paths,
               ElementsAre("order.Place", open, open + " > order step approve", charge,
                           charge + " > partners.Charge", charge + " > partners.Charge (error)",
@@ -339,7 +344,14 @@ TEST(Tracing, ReportsNoWorkThatAFailoverUndoes) {
   cluster->advance(1s);  // The nodes are still starting.
   cluster.run<loops::Ring>(1);
   cluster->advance(40ms);
-  cluster->network().isolate({cluster->leader()});  // The old leader still fires the timer.
+
+  // The old leader still fires the timer. The pause makes it overdue by every clock, because an
+  // isolated leader that asks its partition too early never gets the reply.
+  auto& old_leader = cluster->node(cluster->leader());
+  cluster->network().isolate({cluster->leader()});
+  old_leader.pause();
+  cluster->advance(20ms);
+  old_leader.resume();
   cluster->advance(5s);
   cluster->world().heal_all();
   cluster->advance(5s);

@@ -28,6 +28,7 @@ TEST(Order, ReturnsTheStockIfNobodyApprovesInTime) {
   const auto placed = it.as("ann").call<Place>(tea(5000));
   stock.expect<Reserve>().reply();
   EXPECT_EQ(it.current_step(), "approve");
+  it.probe(us::ref<screener>{}).expect<Screen>().reply();
   EXPECT_EQ(it.call<Decide>([](auto decide) { decide.setApprove(true); }).reason(),
             us::message::Reason::FORBIDDEN);
   it.advance(24h);
@@ -82,10 +83,7 @@ TEST(Orders, WaitAsLongAsTheBankAsksAlsoAcrossAFailover) {
       calls.emplace_back(request.url, cluster->now());
     return responses.at(calls.size() - 1);
   };
-  cluster.emplace(options, [] {
-    return us::service{"orders"}.add<order>("order").add<product>("product").add<partners>(
-        "partners", "http://bank");
-  });
+  cluster.emplace(options, [] { return orders_with("http://bank"); });
   cluster->allow_failure("status 409");
   ASSERT_TRUE(cluster->wait_for_leader());
   cluster->client_at("a")
@@ -99,6 +97,16 @@ TEST(Orders, WaitAsLongAsTheBankAsksAlsoAcrossAFailover) {
   EXPECT_GE(calls[2].second - calls[1].second, 24900ms);
   EXPECT_GE(calls[3].second - calls[2].second, 14900ms);
   EXPECT_EQ(calls[4].first, "http://bank/refund?order=o-1");
+}
+
+TEST(Orders, AreDeclinedIfAScreenerRejectsThem) {
+  us::simulated_cluster cluster{{}, orders};
+  ASSERT_TRUE(cluster.wait_for_leader());
+  const us::ref<product> stock{"tea"};
+  cluster.client_at("a").call<Restock>(stock, [](auto in) { in.setCount(1); }).wait();
+  const auto placed = cluster.client_at("a").call<Place>(us::ref<order>{"o-1"}, tea(2'000'000));
+  EXPECT_EQ(placed.wait().reply().getReason(), "the price is implausible");
+  EXPECT_EQ(cluster.client_at("a").read(stock).wait().reply().getStock(), 1u);
 }
 
 void open_shop(us::simulated_cluster& cluster) {
@@ -181,10 +189,7 @@ struct shop_with_partners {
       if (times.empty() || cluster->now() - times.back() > 50ms) times.push_back(cluster->now());
       return respond(call, times.size());
     };
-    cluster.emplace(options, [] {
-      return us::service{"orders"}.add<order>("order").add<product>("product").add<partners>(
-          "partners", "http://partners");
-    });
+    cluster.emplace(options, [] { return orders_with("http://partners"); });
     EXPECT_TRUE(cluster->wait_for_leader());
     client().call<Restock>(us::ref<product>{"tea"}, [](auto in) { in.setCount(100'000); });
     cluster->advance(2s);

@@ -28,6 +28,7 @@ class Cluster:
         self.virtual_addresses = [str(virtual_address.ip)] if virtual_address else []
 
         config = re.sub(r"10\.0\.0\.(\d)", lambda match: hosts[int(match[1]) - 1].address, guide("shop.toml"))
+        config = config.replace("partitions = 12\n", "")  # The faults aim at one leader.
         for host in hosts:
             name = f'name = "{host.name}"\n'
             config = config.replace(name, f'{name}redis = "0.0.0.0:{REDIS_PORT}"\ninterface = "{host.interface}"\n')

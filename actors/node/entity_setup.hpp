@@ -9,8 +9,8 @@ namespace understudy {
 
 class tracer;
 
-/// Returns true if `target` can run under leader-leader and leaderless replication.
-bool allows_several_writers(const service& target);
+/// Checks that `target` can run under leader-leader and leaderless replication.
+status check_several_writers(const service& target, conflict_policy conflicts);
 
 /// Returns the plain actors of `application` to which the entity type `sender` sends.
 std::vector<const detail::receiver_info*> actors_addressed_by(const detail::receiver_info& sender,

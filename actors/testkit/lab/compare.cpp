@@ -19,33 +19,34 @@ namespace understudy::compare {
 
 namespace {
 
-/// Returns false if the nodes would refuse to run `target` under `combo`, which
-/// must be stateful.
-bool supports(const understudy::service& target, const combination& combo) {
-  return has_total_order(*combo.replication) || allows_several_writers(target);
+/// Fails if the nodes would refuse to run the service of `spec` under `combo`.
+status check_support(const experiment& spec, const combination& combo) {
+  if (!combo.is_stateful() || has_total_order(*combo.replication)) return done{};
+  return check_several_writers(spec.service(), conflict_policy::newest);
 }
 
 /// Returns the combinations that match the name filters and suit a service in `spec`. Throws
 /// std::invalid_argument if no combination remains.
 std::vector<combination> select_combinations(const experiment& spec) {
   std::vector<combination> found;
+  std::string cure = "select a combination that this service supports";
   for (const auto& each : combinations()) {
     // The experiment must provide a service or an actor that can run under this combination.
     const bool has_code =
         each.is_stateful() ? spec.service != nullptr : spec.stateless_actor.has_value();
     if (!has_code) continue;
-    if (each.is_stateful() && !supports(spec.service(), each)) continue;
 
     // Without filters, all such combinations are selected.
     const auto matches = [&](const std::string& filter) {
       return each.name().find(filter) != std::string::npos;
     };
-    if (spec.name_filters.empty() || std::ranges::any_of(spec.name_filters, matches))
+    if (!spec.name_filters.empty() && std::ranges::none_of(spec.name_filters, matches)) continue;
+    if (const auto supported = check_support(spec, each))
       found.push_back(each);
+    else
+      cure = supported.error().text;
   }
-  if (found.empty())
-    throw std::invalid_argument{
-        "nothing to compare: select a combination that this service supports"};
+  if (found.empty()) throw std::invalid_argument{"nothing to compare: " + cure};
   return found;
 }
 

@@ -1,6 +1,5 @@
 #include "apps/cli/commands/cluster_target.hpp"
 
-#include "actors/node/entity_setup.hpp"
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/program.hpp"
 #include "apps/cli/server_screen.hpp"
@@ -28,7 +27,6 @@ int cluster_target::with_file(const file_action& action, bool needs_file) const 
   const bool reads_file = needs_file || !has_admin_address() || context_.parser.names_config_file();
   const auto file = reads_file ? load_command_file(context_, purpose) : cluster_config{};
   if (!file) return usage_error(file.error().text);
-  if (reads_file) validate_entities(context_.application, *file);
 
   const auto credentials = client_credentials::from_environment(*file);
   if (!credentials) return usage_error(credentials.error().text);

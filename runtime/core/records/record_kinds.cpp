@@ -36,11 +36,8 @@ void record_kinds::add_name(capnp::StructSchema type, std::string name) {
   // A copy, because adding an entry may move the others.
   const auto first = find_or_add(type);
   if (first.has_name)
-    kinds_.push_back({.type = type,
-                      .name = std::move(name),
-                      .has_name = true,
-                      .merge = first.merge,
-                      .is_last_write_wins = first.is_last_write_wins});
+    kinds_.push_back(
+        {.type = type, .name = std::move(name), .has_name = true, .merge = first.merge});
   else
     set_name(type, std::move(name));
 }
@@ -52,10 +49,8 @@ void record_kinds::set_merge(capnp::StructSchema type, const record_merger& func
     if (each.type == type) each.merge = function;
 }
 
-void record_kinds::set_last_write_wins(capnp::StructSchema type) {
-  (void)find_or_add(type);
-  for (auto& each : kinds_)
-    if (each.type == type) each.is_last_write_wins = true;
+bool record_kinds::is_last_write_wins(capnp::StructSchema type) const {
+  return std::ranges::count(last_write_wins_, type) > 0;
 }
 
 std::string kind_prefix(std::string_view name) {

@@ -36,7 +36,6 @@ class record_kinds {
     bool is_used = false;
     /// Merges concurrent versions of a record. If null, handlers see the newest version.
     record_merger merge = nullptr;
-    bool is_last_write_wins = false;  ///< See service::last_write_wins().
 
     std::string display_name() const { return type.getShortDisplayName().cStr(); }
     /// Returns the prefix of the stored keys of this record type, or an empty string if the type
@@ -53,7 +52,9 @@ class record_kinds {
   /// Several entity types can so share one state type.
   void add_name(capnp::StructSchema type, std::string name);
   void set_merge(capnp::StructSchema type, const record_merger& function);
-  void set_last_write_wins(capnp::StructSchema type);
+  /// See service::last_write_wins(). Adds no kind, because `type` may never be stored.
+  void set_last_write_wins(capnp::StructSchema type) { last_write_wins_.push_back(type); }
+  bool is_last_write_wins(capnp::StructSchema type) const;
   const std::vector<kind>& all() const { return kinds_; }
   /// Calls `f(record_view&)` with a view of `base` that contains only the records whose Cap'n Proto
   /// type id is `type`.
@@ -78,6 +79,7 @@ class record_kinds {
   const kind* find(std::uint64_t type) const;
 
   std::vector<kind> kinds_;
+  std::vector<capnp::StructSchema> last_write_wins_;
 };
 
 /// A view that shows only the records of one record type (kind), by adding and stripping that

@@ -67,6 +67,17 @@ TEST(ConflictChoice, IsAnAnnotationAMergeFunctionOrLastWriteWins) {
   EXPECT_EQ(refusal(with_entity<Locate>()), "") << "a state without fields has nothing to lose";
 }
 
+TEST(ConflictChoice, ForATypeThatIsNotStoredChangesNothing) {
+  us::service service{"shop"};
+  service.on<Locate, us::no_reply>(
+      [](Locate::Reader) { return std::string{"key"}; },
+      [](us::record<counter::Total>&, Locate::Reader, us::no_reply::Builder) {});
+  service.last_write_wins<Add>();
+  us::simulated_cluster cluster{{.replication = us::replication_pattern::leaderless}, service};
+  cluster.advance(std::chrono::seconds{3});
+  EXPECT_TRUE(cluster.node("a").running()) << cluster.node("a").exit_message();
+}
+
 TEST(ConflictChoice, IsSiblingsOnlyForRecords) {
   EXPECT_EQ(refusal(with_records(), us::conflict_policy::siblings), "");
   EXPECT_NE(refusal(with_entity<Add>(), us::conflict_policy::siblings), "");

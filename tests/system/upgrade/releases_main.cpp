@@ -36,6 +36,7 @@ void ship(capnp::DynamicStruct::Builder parcel, std::int64_t debt) {
 template <class Stored>
 void add_parcel(understudy::service& shop) {
   shop.kind<Stored>("parcel");
+  shop.last_write_wins<Stored>();
   shop.on<Ship, merges::Plain>(
       [](Ship::Reader) { return std::string{"p"}; },
       [](understudy::record<Stored>& parcel, Ship::Reader order, merges::Plain::Builder reply) {

@@ -293,7 +293,8 @@ TEST(Compare, SkipsThePatternsUnderWhichANodeRefusesTheEntities) {
   spec.service = [] { return service{"counter"}.add<late_counter>("late"); };
   spec.name_filters = {leader_leader, leaderless_quorum};
   EXPECT_THAT([&] { run(spec); },
-              testing::ThrowsMessage<std::invalid_argument>(HasSubstr("nothing to compare")));
+              testing::ThrowsMessage<std::invalid_argument>(
+                  HasSubstr("nothing to compare: service counter has several writers, but")));
 }
 
 }  // namespace

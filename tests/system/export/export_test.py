@@ -67,6 +67,7 @@ def main(program):
             database.query(SCHEMA)
             with Cluster(program, "[service.shop]\npartitions = 2") as cluster:
                 export_under_faults(cluster, database)
+                replay_parked_sends(cluster, database)
         finally:
             database.crash()
 
@@ -116,6 +117,20 @@ def export_under_faults(cluster, database):
         written = [int(status) for status, in database.query(f"SELECT status FROM writes WHERE key = '{order}' ORDER BY position")]
         assert written == list(range(1, counts[order] + 1)), (order, written)
     print(f"{sum(counts.values())} changes were exported in order")
+
+
+def replay_parked_sends(cluster, database):
+    """The ids of dead letters are hashes, and the table would ignore each send that a newer one has overtaken."""
+    statuses = [str(number) for number in range(10)]
+    cluster.run("pending", "park", "order-table", "--key", "parked", check=True)
+    for status in statuses:
+        assert cluster.request("a", "POST", "/api/v1/services/shop/order/parked/SetStatus", {"status": status})[0] == 200
+    wait_for("the dead letters", lambda: cluster.request("a", "GET", "/api/v1/dead-letters/shop")[1]["total"] == len(statuses))
+    cluster.run("pending", "unpark", "order-table", "--key", "parked", check=True)
+    cluster.run("dead-letters", "replay", "--all", check=True)
+    written = lambda: [status for status, in database.query("SELECT status FROM writes WHERE key = 'parked' ORDER BY position")]
+    wait_for("the last change", lambda: statuses[-1] in written())
+    assert written() == statuses, written()
 
 
 if __name__ == "__main__":

@@ -288,6 +288,7 @@ void write_work_item(message::WorkItem::Builder out, const entities::entity_host
                       entities::stored_continuation::no_function);
   if (work.getName().size() > 0) out.setName(work.getName());
   out.setCreatedMillis(work.getCreatedMillis());
+  out.setSequenceNumber(work.getSequenceNumber());
   if (!work.hasRequest()) out.setDueMillis(work.getDueMillis());
   if (type.kind != work_kind::continuation) out.setAttempts(work.getAttempts());
 }

@@ -25,6 +25,7 @@ struct WorkItem {            # Pending work, or a dead letter.
   waitsFor @13 :Text $Json.name("waits_for");
   isReport @14 :Bool $Json.name("is_report");  # True if the letter only reports an abandoned flow.
   nextAttemptMillis @15 :Int64 $Json.name("next_attempt_ms");  # When a pending effect that has failed is due again, or 0.
+  sequenceNumber @16 :UInt64 $Json.name("sequence_number");  # Of a send in order, or else 0.
 }
 
 struct DeadLetterList {      # The response to GET /api/v1/dead-letters/SERVICE.

@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 #include "actors/admin/status/entities/operator_api.capnp.h"
 
@@ -82,6 +83,11 @@ class dead_letter_client {
   /// Returns exit_ok if all pages could be listed. The cursor only advances, so a dead letter that
   /// fails again is not tried twice.
   int apply_to_pages(const std::string& action, tally& counts) const {
+    const auto apply_and_count = [&](const std::string& id) {
+      ++(apply(action, id) == exit_ok ? counts.succeeded : counts.failed);
+    };
+    // The pages are in the order of the ids, so the sends in order wait until all are known.
+    std::multimap<std::uint64_t, std::string> by_sequence_number;
     std::string cursor;
     do {
       const auto response = send("GET", "", cursor);
@@ -99,12 +105,16 @@ class dead_letter_client {
         } else if (action == "replay" && each.getIsReport()) {
           print_line("{}: skipped, because it only reports an abandoned flow", id);
           ++counts.reports;
+        } else if (each.getSequenceNumber() != 0) {
+          by_sequence_number.emplace(each.getSequenceNumber(), id);
         } else {
-          ++(apply(action, id) == exit_ok ? counts.succeeded : counts.failed);
+          apply_and_count(id);
         }
       }
       cursor = page.getCursor();
     } while (!cursor.empty());
+
+    for (const auto& [number, id] : by_sequence_number) apply_and_count(id);
     return exit_ok;
   }
 

@@ -321,8 +321,9 @@ struct ActorRequest {
   previous @10 :UInt64;
   isForAnyNode @12 :Bool;    # True if the sender has chosen this node among the instances.
   caller @13 :Caller;        # Absent if the caller has no name. Its `user` is not set.
-  sendId @14 :Text;          # These two fields are set for a send of an entity. See request_origin.
+  sendId @14 :Text;          # These three fields are set for a send of an entity. See request_origin.
   sequenceNumber @15 :UInt64;
+  work @17 :UInt64;
   instance @16 :UInt64;      # Unless 0, only the instance with this MonitorAttached.instance may run the call.
 }
 
@@ -369,17 +370,20 @@ struct MonitorAttached {
   node @1 :UInt64;
   incarnation @2 :UInt64;    # The process of `node`, as in its heartbeats.
   epoch @3 :UInt64;          # 0 unless the actor is a singleton.
+  attachment @4 :UInt64;     # A random id, other than 0. See ending_notices.hpp.
 }
 
 struct InstanceEnded {
-  # Goes to each node that has attached a monitor to the instance, until that node acknowledges it.
-  instance @0 :UInt64;
-  hasFailed @1 :Bool;
+  # Ends an attachment. Goes to the node of its monitors, until that node acknowledges it.
+  attachment @0 :UInt64;
+  reason @1 :Reason;
   text @2 :Text;
+
+  enum Reason { failed @0; stopped @1; unreachable @2; }  # As in end_reason.
 }
 
 struct InstanceEndedAck {
-  instance @0 :UInt64;
+  attachment @0 :UInt64;
 }
 
 struct RunningEffects {

@@ -57,8 +57,9 @@ std::optional<std::string> obstacle_of_entity(const detail::receiver_info& entit
 }
 
 /// Returns true if the program has chosen what concurrent writes to a record of `kind` do.
-bool resolves_conflicts(const record_kinds::kind& kind) {
-  if (kind.merge || kind.is_last_write_wins || kind.type.getFields().size() == 0) return true;
+bool resolves_conflicts(const service& owner, const record_kinds::kind& kind) {
+  if (kind.merge || owner.kinds().is_last_write_wins(kind.type)) return true;
+  if (kind.type.getFields().size() == 0) return true;
   // An invalid annotation has an error of its own. An expiry time alone merges nothing.
   auto plan = crdt::merge_plan::from_schema(kind.type);
   return !plan || plan->uses_cells || plan->is_counter_record;
@@ -68,7 +69,7 @@ std::optional<std::string> obstacle_of_kind(const service& owner, const record_k
                                             conflict_policy conflicts) {
   const bool is_stored = (kind.has_name || kind.is_used) && kind.name != entities::hidden_kind &&
                          kind.name != entities::ordered_kind;
-  if (!is_stored || resolves_conflicts(kind)) return std::nullopt;
+  if (!is_stored || resolves_conflicts(owner, kind)) return std::nullopt;
 
   // Only a record-level handler can read siblings.
   const auto entity = std::ranges::find(owner.receivers(), kind.name, &detail::receiver_info::name);
@@ -79,11 +80,14 @@ std::optional<std::string> obstacle_of_kind(const service& owner, const record_k
   const auto type = kind.display_name();
   return fmt::format(
       "but {0} does not say how its conflicts end, and would lose acknowledged writes: if two "
-      "nodes each add 1 to a 5 at the same time, the result is 6. Annotate the fields of {1}, as "
-      "with $Merge.counter; or call merge<{1}>() on the service; or accept the loss with "
-      "last_write_wins<{1}>(); {2}or {3}",
+      "nodes each add 1 to a 5 at the same time, the result is 6. Annotate each field of {1} that "
+      "such writes change, as with $Merge.counter from /understudy/merge.capnp; or call "
+      "merge<{1}>() on the service; or accept the loss with last_write_wins<{1}>(), which is how "
+      "any stored data was written; {2}or {3} for a new cluster",
       is_entity ? "the class " + detail::class_name(entity->class_id) : "the record type " + type,
-      type, is_entity ? "" : "or set conflicts = \"siblings\"; ", single_writer_cure);
+      type,
+      is_entity ? "" : "or resolve siblings() in the handlers, with conflicts = \"siblings\"; ",
+      single_writer_cure);
 }
 
 std::optional<std::string> obstacle_of_service(const service& target, conflict_policy conflicts) {
@@ -98,8 +102,8 @@ std::optional<std::string> obstacle_of_service(const service& target, conflict_p
 /// Throws if `target` has several writers, and would lose or repeat work without having said so.
 void validate_pattern(const service& target, const service_config& settings) {
   if (!has_several_writers(settings.replication)) return;
-  if (const auto obstacle = obstacle_of_service(target, settings.conflicts))
-    throw std::invalid_argument{"service " + target.name() + " has several writers, " + *obstacle};
+  if (const auto allowed = check_several_writers(target, settings.conflicts); !allowed)
+    throw std::invalid_argument{allowed.error().text};
 }
 
 /// Throws if `sender` sends to a class that is not among the `added` class ids.
@@ -215,10 +219,30 @@ void observe_commit(const commit_event& event) {
          entities::entities_changed{owner->name(), std::move(changed)});
 }
 
+/// Returns how many sends to `actor` each service may have open on a node. Together they get half
+/// of the node's pending calls. The rest is for the calls of clients and actors.
+unsigned open_sends_max(const detail::receiver_info& actor, const app& application,
+                        const cluster_config& config) {
+  const auto sends_to_actor = [&](const detail::receiver_info& sender) {
+    return sender.usage != nullptr && sender.usage->targets.contains(actor.class_id);
+  };
+  std::uint64_t sending_services = 0;
+  for (const auto& each : application.services)
+    if (std::ranges::any_of(each.receivers(), sends_to_actor)) ++sending_services;
+
+  const auto* singleton = config.find_singleton(actor.name);
+  const auto calls_max = singleton ? singleton->requests_max : singleton_config{}.requests_max;
+  const auto share = calls_max / 2 / std::max<std::uint64_t>(sending_services, 1);
+  return std::max(1u, static_cast<unsigned>(share));
+}
+
 }  // namespace
 
-bool allows_several_writers(const service& target) {
-  return !obstacle_of_service(target, conflict_policy::newest);
+status check_several_writers(const service& target, conflict_policy conflicts) {
+  const auto obstacle = obstacle_of_service(target, conflicts);
+  if (!obstacle) return done{};
+  return failure{errc::invalid_config,
+                 "service " + target.name() + " has several writers, " + *obstacle};
 }
 
 std::vector<const detail::receiver_info*> actors_addressed_by(const detail::receiver_info& sender,
@@ -278,6 +302,8 @@ app attach_entities(const app& application, const cluster_config& config, node_c
       .tracer = std::move(spans),
       .node = &node,
       .observe_commit = observe_commit};
+  for (auto& each : settings.actors)
+    each.open_sends_max = open_sends_max(each, application, config);
   for (const auto& each : application.services) {
     const auto configured = settings_of(config, each.name());
     settings.services.push_back({each, configured.partitions,

@@ -96,8 +96,8 @@ class actor_proxy final : public node_actor {
              on<message::ActorFlushed>(
                  [this](auto, const understudy::sender& from) { stop_awaiting(from.node); }),
              on<message::InstanceEnded>(std::bind_front(&actor_proxy::on_notice, this)),
-             on<message::InstanceEndedAck>([this](auto ack, const understudy::sender& from) {
-               notices_->acknowledge(ack.getInstance(), from.node);
+             on<message::InstanceEndedAck>([this](auto ack, const understudy::sender&) {
+               notices_->acknowledge(ack.getAttachment());
              })}},
         handlers);
   }
@@ -158,14 +158,13 @@ class actor_proxy final : public node_actor {
   /// Sends the notices of ended instances, until each node has acknowledged them or was removed.
   void send_notices() {
     // Iterate over a copy, because an acknowledgement changes the notices.
-    for (const auto due = notices_->due(); const auto& [instance, notice] : due)
-      for (const auto to : notice.nodes) {
-        if (to == node().id) monitors_.on_instance_ended(instance, notice.end);
-        if (to == node().id || !node().has_node(to))
-          notices_->acknowledge(instance, to);
-        else
-          send_notice(to, instance, notice.end);
-      }
+    for (const auto due = notices_->due(); const auto& [attachment, notice] : due) {
+      if (notice.to == node().id) monitors_.end_attachment(attachment, notice.end);
+      if (notice.to == node().id || !node().has_node(notice.to))
+        notices_->acknowledge(attachment);
+      else
+        send_notice(notice.to, attachment, notice.end);
+    }
     if (notices_->due().empty()) return;
     notice_timer_.restart(*this, node().timing.heartbeat_timeout, [this] { send_notices(); });
   }
@@ -190,6 +189,7 @@ class actor_proxy final : public node_actor {
   void on_node_status(const node_status_changed& change) {
     calls_->on_node_status(change);
     monitors_.on_node_status(change);
+    if (change.state == node_state::suspected) end_monitors_of(change);
     // A shutdown must not wait for a node that will not answer its ActorFlush.
     if (change.state == node_state::suspected || change.cause == status_cause::removal)
       stop_awaiting(change.node);
@@ -216,14 +216,23 @@ class actor_proxy final : public node_actor {
     if (location.getLive()) monitors_.on_location(location.getActor().cStr(), from.epoch);
   }
 
+  /// The suspected node may not notice anything, as after a pause. See monitor_table.hpp.
+  void end_monitors_of(const node_status_changed& suspected) {
+    notices_->end_node(suspected.node,
+                       {end_reason::unreachable,
+                        "node " + node().name + " has lost contact with node " + suspected.name});
+    send_notices();
+  }
+
   void on_notice(message::InstanceEnded::Reader notice, const understudy::sender& from) {
     if (!is_member(from.node)) return;
-    const auto reason = notice.getHasFailed() ? end_reason::failed : end_reason::stopped;
-    monitors_.on_instance_ended(notice.getInstance(), {reason, notice.getText()});
+    const auto reason = std::min(notice.getReason(), message::InstanceEnded::Reason::UNREACHABLE);
+    monitors_.end_attachment(notice.getAttachment(),
+                             {static_cast<end_reason>(reason), notice.getText()});
 
     // A further monitor may have attached to that instance (monitor_table.hpp).
     if (calls_->has_sent(capnp::typeId<message::AttachMonitor>(), from.node)) return;
-    const auto fill = [&](auto ack) { ack.setInstance(notice.getInstance()); };
+    const auto fill = [&](auto ack) { ack.setAttachment(notice.getAttachment()); };
     (void)node().send(from.node,
                       make_frame<message::InstanceEndedAck>(proxy_envelope(node()), fill));
   }
@@ -337,10 +346,10 @@ class actor_proxy final : public node_actor {
         to, make_frame<message::ActorLocation>(proxy_envelope(node(), instance.epoch), fill));
   }
 
-  void send_notice(node_id to, std::uint64_t instance, const instance_end& how) {
+  void send_notice(node_id to, std::uint64_t attachment, const instance_end& how) {
     const auto fill = [&](message::InstanceEnded::Builder out) {
-      out.setInstance(instance);
-      out.setHasFailed(how.reason == end_reason::failed);
+      out.setAttachment(attachment);
+      out.setReason(static_cast<message::InstanceEnded::Reason>(how.reason));
       out.setText(how.text);
     };
     (void)node().send(to, make_frame<message::InstanceEnded>(proxy_envelope(node()), fill));
@@ -407,14 +416,15 @@ detail::monitor_token start_actor_monitor(const caf::actor& proxy, const std::st
   return actor_proxy::of(proxy).start_monitor(actor, std::move(attach), std::move(monitor));
 }
 
-void add_monitoring_node(const caf::actor& proxy, std::uint64_t instance, node_id from) {
-  actor_proxy::of(proxy).notices().attach(instance, from);
+std::uint64_t add_monitoring_node(const caf::actor& proxy, std::uint64_t instance, node_id from) {
+  auto& target = actor_proxy::of(proxy);
+  return target.notices().attach(instance, from, target.node().ports.random->next() | 1);
 }
 
-void report_instance_end(const caf::actor& proxy, std::uint64_t instance, instance_end how) {
+void report_instance_end(const caf::actor& proxy, std::uint64_t instance, const instance_end& how) {
   // If the proxy has ended, it drops the task, and its successor sends the notice when it starts.
   auto& target = actor_proxy::of(proxy);
-  target.notices().end(instance, std::move(how));
+  target.notices().end_instance(instance, how);
   post(proxy, task{[&target] { target.send_notices(); }});
 }
 

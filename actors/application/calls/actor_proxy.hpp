@@ -62,9 +62,10 @@ detail::monitor_token start_actor_monitor(const caf::actor& proxy, const std::st
                                           execute_request&& attach,
                                           detail::monitor_request monitor);
 /// Tells `proxy` that a monitor on the node `from` has attached to the local `instance`.
-void add_monitoring_node(const caf::actor& proxy, std::uint64_t instance, node_id from);
+/// Returns the id of the attachment.
+std::uint64_t add_monitoring_node(const caf::actor& proxy, std::uint64_t instance, node_id from);
 /// Makes `proxy`, or its successor, tell those nodes of the end of `instance`.
-void report_instance_end(const caf::actor& proxy, std::uint64_t instance, instance_end how);
+void report_instance_end(const caf::actor& proxy, std::uint64_t instance, const instance_end& how);
 
 /// Spawns the proxy for `actors`. If the node has a heartbeat monitor, it must be running. A proxy
 /// that replaces another one must get the same `notices`.

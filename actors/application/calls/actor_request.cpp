@@ -54,7 +54,7 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
   instance_ = request.getInstance();
   if (request.hasCaller() || request.hasSendId())
     origin_ = share_origin({entities::read_caller(request.getCaller()), request.getSendId(),
-                            request.getSequenceNumber()});
+                            request.getSequenceNumber(), request.getWork()});
   body_ = {request.getBody(), std::move(opened)};
 }
 

@@ -2,15 +2,14 @@
 /// The receiver's side of monitors (monitor_table.hpp): which nodes must hear of the end of this
 /// node's instances. No I/O. The object outlives the actor proxy, whose failure ends all instances.
 ///
-/// An instance knows only the nodes that have attached a monitor, and not the monitors. A monitor
-/// that ends first therefore leaves nothing to clean up here.
+/// All monitors that one node has set on one instance share an *attachment*, and end together with
+/// it. A monitor that ends first therefore leaves nothing to clean up here.
 
 #include "messages/ids.hpp"
 #include "runtime/core/calls/instance_end.hpp"
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <utility>
 
 namespace understudy {
@@ -18,27 +17,32 @@ namespace understudy {
 class ending_notices {
  public:
   struct notice {
-    std::set<node_id> nodes;  ///< Those that have not acknowledged the notice.
+    node_id to;
     instance_end end;
   };
 
-  void attach(std::uint64_t instance, node_id from) { running_[instance].insert(from); }
-  void end(std::uint64_t instance, instance_end how) {
-    if (auto ended = running_.extract(instance))
-      due_.emplace(instance, notice{std::move(ended.mapped()), std::move(how)});
+  /// Returns the id of the attachment of the node `from` to `instance`. A new one gets `unused_id`.
+  std::uint64_t attach(std::uint64_t instance, node_id from, std::uint64_t unused_id) {
+    return attachments_[instance].try_emplace(from, unused_id).first->second;
   }
-  void acknowledge(std::uint64_t instance, node_id from) {
-    const auto found = due_.find(instance);
-    if (found == due_.end()) return;
-    found->second.nodes.erase(from);
-    if (found->second.nodes.empty()) due_.erase(found);
+  /// Ends all attachments to `instance`.
+  void end_instance(std::uint64_t instance, const instance_end& how) {
+    if (const auto ended = attachments_.extract(instance))
+      for (const auto& [node, attachment] : ended.mapped())
+        due_.emplace(attachment, notice{node, how});
   }
+  /// Ends all attachments of `node`.
+  void end_node(node_id node, const instance_end& how) {
+    for (auto& [instance, by_node] : attachments_)
+      if (const auto ended = by_node.extract(node)) due_.emplace(ended.mapped(), notice{node, how});
+  }
+  void acknowledge(std::uint64_t attachment) { due_.erase(attachment); }
 
-  /// Returns the notices that must still be sent, by instance.
+  /// Returns the notices that must still be sent, by attachment.
   const std::map<std::uint64_t, notice>& due() const { return due_; }
 
  private:
-  std::map<std::uint64_t, std::set<node_id>> running_;
+  std::map<std::uint64_t, std::map<node_id, std::uint64_t>> attachments_;  ///< By instance.
   std::map<std::uint64_t, notice> due_;
 };
 

@@ -41,7 +41,7 @@ void monitor_table::remove(std::uint64_t id) {
   if (!removed) return;
   memory_.remove(monitor_bytes);
 
-  const auto instance = instances_.find(removed.mapped().instance);
+  const auto instance = instances_.find(removed.mapped().attachment);
   if (instance == instances_.end()) return;
   instance->second.monitors.erase(id);
   if (instance->second.monitors.empty()) instances_.erase(instance);
@@ -60,17 +60,17 @@ void monitor_table::on_attach_outcome(std::uint64_t id, const call_outcome& outc
     return complete(id, end_without_attachment(attached.actor, outcome));
 
   const entities::stored_record<message::MonitorAttached> reply{outcome.reply};
-  attached.instance = reply->getInstance();
+  attached.attachment = reply->getAttachment();
   const auto [instance, is_new] = instances_.try_emplace(
-      attached.instance, monitored_instance{attached.actor, node_id{reply->getNode()},
-                                            reply->getIncarnation(), epoch{reply->getEpoch()}});
+      attached.attachment, monitored_instance{attached.actor, node_id{reply->getNode()},
+                                              reply->getIncarnation(), epoch{reply->getEpoch()}});
   instance->second.monitors.insert(id);
-  if (attached.request.on_attached) attached.request.on_attached(attached.instance);
+  if (attached.request.on_attached) attached.request.on_attached(reply->getInstance());
 
   // The failure detector reports only changes. This reply comes from a process that it does not
   // know yet, or has given up already, and a heartbeat timeout tells which.
   if (!is_new || is_process_alive(instance->second)) return;
-  proxy_.after(node().timing.heartbeat_timeout, [this, doubted = attached.instance] {
+  proxy_.after(node().timing.heartbeat_timeout, [this, doubted = attached.attachment] {
     const auto still = instances_.find(doubted);
     if (still == instances_.end() || is_process_alive(still->second)) return;
     lose_instances([&](const auto& each) { return &each == &still->second; },
@@ -78,8 +78,8 @@ void monitor_table::on_attach_outcome(std::uint64_t id, const call_outcome& outc
   });
 }
 
-void monitor_table::on_instance_ended(std::uint64_t instance, const instance_end& how) {
-  const auto ended = instances_.extract(instance);
+void monitor_table::end_attachment(std::uint64_t attachment, const instance_end& how) {
+  const auto ended = instances_.extract(attachment);
   if (!ended) return;
   for (const auto id : ended.mapped().monitors) complete(id, how);
 }
@@ -120,7 +120,7 @@ void monitor_table::lose_instances(kj::FunctionParam<bool(const monitored_instan
   for (const auto& [id, each] : instances_)
     if (is_lost(each))
       lost.emplace_back(id, each.actor + " on " + node().name_of(each.node) + " " + cause);
-  for (const auto& [id, text] : lost) on_instance_ended(id, {end_reason::unreachable, text});
+  for (const auto& [id, text] : lost) end_attachment(id, {end_reason::unreachable, text});
 }
 
 }  // namespace understudy

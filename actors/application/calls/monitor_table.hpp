@@ -13,7 +13,11 @@
 /// | The call has no reply. | unreachable |
 /// | The instance's node reports its end. | failed, or stopped |
 /// | The failure detector suspects that node, or sees another process. | unreachable |
+/// | That node reports that it has suspected this one. | unreachable |
 /// | A singleton announces itself in a later epoch. | unreachable |
+///
+/// As in Erlang, a loss of contact thus completes the monitors in both directions. If node a gives
+/// up on a worker on the paused node b, that worker learns of it, and can register again.
 ///
 /// Suppose that node b replies to an AttachMonitor of node a, and that the reply is lost. The
 /// instance then ends. If node a acknowledged that notice, the repeated reply would attach the
@@ -43,7 +47,8 @@ class monitor_table {
 
   /// Handles the outcome of the AttachMonitor of the monitor `id`.
   void on_attach_outcome(std::uint64_t id, const call_outcome& outcome);
-  void on_instance_ended(std::uint64_t instance, const instance_end& how);
+  /// Completes the monitors that share `attachment` (ending_notices.hpp).
+  void end_attachment(std::uint64_t attachment, const instance_end& how);
   void on_node_status(const node_status_changed& change);
   /// Handles the announcement of a running instance.
   void on_location(std::string_view actor, epoch announced);
@@ -54,7 +59,7 @@ class monitor_table {
   struct monitor {
     std::string actor;
     detail::monitor_request request;
-    std::uint64_t instance = 0;  ///< 0 until the monitor has attached.
+    std::uint64_t attachment = 0;  ///< 0 until the monitor has attached.
   };
   struct monitored_instance {
     std::string actor;
@@ -75,8 +80,8 @@ class monitor_table {
   node_actor& proxy_;
   std::uint64_t last_id_ = 0;
   std::map<std::uint64_t, monitor> monitors_;
-  std::map<std::uint64_t, monitored_instance> instances_;
-  std::map<node_id, std::uint64_t> live_incarnations_;  ///< Of the other nodes that are alive.
+  std::map<std::uint64_t, monitored_instance> instances_;  ///< By attachment.
+  std::map<node_id, std::uint64_t> live_incarnations_;     ///< Of the other nodes that are alive.
   memory_claim memory_{&node(), memory_use::connections};
 };
 

@@ -230,6 +230,7 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     if (const auto& send = pending.request.send) {
       out.setSendId(send->send_id);
       out.setSequenceNumber(send->sequence_number);
+      out.setWork(send->work);
     }
     out.setInstance(pending.request.instance);
     if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
@@ -499,8 +500,10 @@ void outgoing_calls::finish(call& ended, call_outcome&& outcome) {
 
   // A failure stops the later calls of the same actor. Those that have been sent learn their
   // outcome from the instance. The unsent ones form the end of the list, so find the first of them.
+  // A monitor that fails to attach has completed, which is all that the later calls rely on.
   call* unsent = nullptr;
-  if (ended.next != nullptr && stops_later_calls(outcome)) {
+  if (ended.next != nullptr && stops_later_calls(outcome) &&
+      ended.request.type != capnp::typeId<message::AttachMonitor>()) {
     ended.next->follows_failure = true;
     for (auto* each = ended.queue->last_calls[ended.request.order]; each != &ended && !each->sent;
          each = each->previous)

@@ -49,20 +49,9 @@ constexpr duration effect_lease = 5s;
 /// small (see outbox_client::fetch()).
 constexpr std::ptrdiff_t effects_per_fetch_max = 32;
 
-/// Returns how many attempts for `receiver` may run at once. A receiver that this version lacks is
-/// null, and gets one permit, so that run() reports the obstacle.
-unsigned permit_count(const detail::receiver_info* receiver) {
-  if (receiver == nullptr) return 1;
-  if (receiver->kind != detail::receiver_kind::actor) return receiver->concurrency;
-  // The rest of the proxy's limit is for the calls of clients and actors.
-  return static_cast<unsigned>(singleton_config{}.requests_max / 2);
-}
-
-/// Returns the sequence number of `pending` for `receiver`, or 0 if it has none.
-std::uint64_t sequence_number_of(message::StoredMessage::Reader pending,
-                                 const detail::receiver_info& receiver) {
-  if (pending.getSequenceNumber() != 0 || !receiver.is_in_order) return pending.getSequenceNumber();
-  // The send comes from a release without `in_order`.
+/// Returns the result of effect::sequence_number() for `pending`. Only a send in order stores one.
+std::uint64_t sequence_number_of(message::StoredMessage::Reader pending) {
+  if (pending.getSequenceNumber() != 0) return pending.getSequenceNumber();
   return static_cast<std::uint64_t>(pending.getCreatedMillis()) * 1000;
 }
 
@@ -179,6 +168,15 @@ const detail::receiver_info* effect_runner::find_effect(const std::string& desti
   return found != nullptr && found->kind != detail::receiver_kind::entity ? found : nullptr;
 }
 
+/// Returns how many attempts for `destination` may run at once. A receiver that this version lacks
+/// gets one permit, so that run() reports the obstacle.
+unsigned effect_runner::permit_count(const std::string& destination) const {
+  const auto* receiver = find_effect(destination);
+  if (receiver == nullptr) return 1;
+  return receiver->kind == detail::receiver_kind::actor ? receiver->open_sends_max
+                                                        : receiver->concurrency;
+}
+
 template <class F>
 void effect_runner::with_queue(std::uint32_t partition, std::string_view destination, F f) const {
   owner_.index.with(partition, [&](partition_work& work) {
@@ -220,7 +218,7 @@ time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions
   // Fill the free permits.
   std::map<std::uint32_t, std::vector<std::string>> claimed;  // By partition.
   for (const auto& [destination, from] : senders) {
-    const auto limit = permit_count(find_effect(destination));
+    const auto limit = permit_count(destination);
     const auto& used = permits_[destination];
     while (used.total() < limit) {
       auto id = claim_permit(destination, from);
@@ -387,20 +385,10 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   const auto uncommitted = failures_.find(id);
   started->number = 1 + std::max(pending->getAttempts(),
                                  uncommitted == failures_.end() ? 0 : uncommitted->second);
-  started->sequence_number = sequence_number_of(*pending, *info);
+  started->sequence_number = sequence_number_of(*pending);
   started->started_at = relay_.now();
 
-  if (info->kind == detail::receiver_kind::actor)
-    call_actor(id, started, *info);
-  else
-    run_on_thread(id, started);
-}
-
-void effect_runner::run_on_thread(const effect_id& id, const std::shared_ptr<attempt>& started) {
-  const auto& host = relay_.node().entity_host;
-  const stored_message pending{started->record};
-
-  // An effect that has crashed nodes must not crash this one too.
+  // An effect that has crashed nodes must not crash another one.
   const auto work =
       running_work::of_item(started->handler->label, text_of(pending->getSender().getKey()),
                             effect_work(owner_, id.first, id.second));
@@ -408,6 +396,18 @@ void effect_runner::run_on_thread(const effect_id& id, const std::shared_ptr<att
     started->result = attempt::result_kind::crashed;
     return finish(id, started);
   }
+
+  if (info->kind == detail::receiver_kind::actor)
+    call_actor(id, started, *info, work.subject.item);
+  else
+    run_on_thread(id, started, work);
+}
+
+void effect_runner::run_on_thread(const effect_id& id, const std::shared_ptr<attempt>& started,
+                                  const running_work& work) {
+  const auto& host = relay_.node().entity_host;
+  const stored_message pending{started->record};
+
   // An operator may end the pause early, so a parked effect is checked again now and then.
   if (const auto parked = check_parked(relay_.node(), work))
     return defer(id, started->now_ms,
@@ -428,7 +428,7 @@ void effect_runner::run_on_thread(const effect_id& id, const std::shared_ptr<att
 
 /// The actor's own node decides whether the handler is parked, as for any call.
 void effect_runner::call_actor(const effect_id& id, const std::shared_ptr<attempt>& started,
-                               const detail::receiver_info& actor) {
+                               const detail::receiver_info& actor, work_id work) {
   const auto& node = relay_.node();
   const stored_message pending{started->record};
   const auto on_outcome = [this, id, started, to = relay_.address()](call_outcome&& outcome) {
@@ -438,13 +438,14 @@ void effect_runner::call_actor(const effect_id& id, const std::shared_ptr<attemp
            on_attempt(id, started);
          }});
   };
-  execute_request call{
-      .type = pending->getType(),
-      .body = std::make_shared<detail::call_body>(),
-      .callback = on_outcome,
-      .counted_as = pending->getType(),
-      .send = std::make_shared<const detail::request_origin>(detail::request_origin{
-          .send_id = pending->getEffectId(), .sequence_number = started->sequence_number})};
+  execute_request call{.type = pending->getType(),
+                       .body = std::make_shared<detail::call_body>(),
+                       .callback = on_outcome,
+                       .counted_as = pending->getType(),
+                       .send = std::make_shared<const detail::request_origin>(
+                           detail::request_origin{.send_id = pending->getEffectId(),
+                                                  .sequence_number = started->sequence_number,
+                                                  .work = work})};
   call.body->getRoot<capnp::AnyPointer>().set(
       *stored_record<capnp::AnyPointer>{pending->getBody()});
 
@@ -605,7 +606,7 @@ void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage:
   const std::string destination{effect_destination(id.second)};
   // The permit of `effect` is about to become free.
   const std::uint64_t free_permits =
-      permit_count(find_effect(destination)) - permits_.at(destination).total() + 1;
+      permit_count(destination) - permits_.at(destination).total() + 1;
   const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
   owner_.index.with_effect_admission(destination, [&](auto& admission, std::uint64_t waiting) {
     meters_[destination].on_progress(destination,

@@ -89,6 +89,7 @@ class effect_runner {
 
   /// Returns the effect or the plain actor of `destination`, or null if the program lacks it.
   const detail::receiver_info* find_effect(const std::string& destination) const;
+  unsigned permit_count(const std::string& destination) const;
   /// Gives a permit to the next effect for `destination` in any of `partitions`.
   /// @returns nullopt if no effect is due.
   std::optional<effect_id> claim_permit(const std::string& destination,
@@ -105,9 +106,10 @@ class effect_runner {
   void fetch(std::uint32_t partition, const std::vector<std::string>& names);
   /// `now_ms` is the time of the partition.
   void run(const effect_id& id, std::string record, std::int64_t now_ms);
-  void run_on_thread(const effect_id& id, const std::shared_ptr<attempt>& started);
+  void run_on_thread(const effect_id& id, const std::shared_ptr<attempt>& started,
+                     const running_work& work);
   void call_actor(const effect_id& id, const std::shared_ptr<attempt>& started,
-                  const detail::receiver_info& actor);
+                  const detail::receiver_info& actor, work_id work);
   void on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended);
   /// Adds an attempt to the metrics, and reports its span.
   void report_attempt(const attempt& ended, std::string_view outcome) const;

@@ -176,9 +176,10 @@ deferred_reply make_deferred_reply(std::shared_ptr<actor_request> request, std::
 /// Returns what the monitors learn of the instance `name`, whose host has exited for `reason`.
 instance_end end_of_instance(caf::actor_system& system, const std::string& name,
                              const caf::error& reason) {
-  const bool is_intended =
-      !reason || reason == caf::exit_reason::user_shutdown || reason == caf::exit_reason::kill;
-  if (is_intended) return {end_reason::stopped, name + " has stopped"};
+  if (!reason || reason == caf::exit_reason::user_shutdown)
+    return {end_reason::stopped, name + " has stopped"};
+  if (reason == caf::exit_reason::kill)
+    return {end_reason::failed, name + " was ended without its stop()"};
   return {end_reason::failed, cut_rejection_text(exit_reason_text(system, reason))};
 }
 
@@ -296,7 +297,8 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
   // A body that is no struct counts as empty here, and is rejected when the handler reads it.
   const auto fields =
       body.first.isStruct() ? body.first.getAs<capnp::AnyStruct>() : capnp::AnyStruct::Reader{};
-  const auto work = running_work::of_content(handler->label, request->sender(), fields);
+  auto work = running_work::of_content(handler->label, request->sender(), fields);
+  if (request->origin()) work.subject.item = request->origin()->work;
   if (const auto parked = check_parked(node(), work))
     return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text()});
 
@@ -336,15 +338,25 @@ void actor_host::attach_monitor(actor_request& request) {
       report_instance_end(proxy, instance, end_of_instance(actors, name, reason));
     });
   }
-  add_monitoring_node(request.proxy(), instance_, request.attempt().node);
+  const auto attachment = add_monitoring_node(request.proxy(), instance_, request.attempt().node);
 
-  auto reply = entities::serialize<message::MonitorAttached>([this](auto out) {
+  auto reply = entities::serialize<message::MonitorAttached>([&](auto out) {
+    out.setAttachment(attachment);
     out.setInstance(instance_);
     out.setNode(node().id.value);
     out.setIncarnation(node().incarnation);
     out.setEpoch(epoch_.value);
   });
   request.finish_on_loop(call_outcome{.kind = outcome_kind::done, .reply = std::move(reply)});
+  if (has_finished_) report_finished();
+}
+
+void actor_host::report_finished() {
+  has_finished_ = true;
+  if (const auto proxy = node().registry->find(actor_proxy_key()))
+    report_instance_end(
+        proxy, instance_,
+        {end_reason::stopped, receiver_.name + " on " + node().name + " has finished"});
 }
 
 /// Runs a handler, or a part of one if the handler is a coroutine. `part` returns true if the

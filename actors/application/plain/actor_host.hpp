@@ -48,6 +48,9 @@ class actor_host : public node_actor, public answering_actor {
 
   const char* name() const override { return receiver_.name.c_str(); }
   void on_exit() override;
+  /// Completes the present and all later monitors, because the object has ended its work for good.
+  /// The host stays, or its supervisor would replace it.
+  void report_finished();
 
  protected:
   caf::behavior make_behavior() override;
@@ -120,6 +123,7 @@ class actor_host : public node_actor, public answering_actor {
   bool is_starting_ = false;  ///< What announce() has last said. See instance_state::starting.
   understudy::epoch epoch_;
   std::uint64_t instance_ = 0;  ///< The id by which monitors know this host. 0 before the first.
+  bool has_finished_ = false;   ///< See report_finished().
   call_order order_;
   request_queue queue_;
   std::size_t queued_count_ = 0;  ///< The requests in `queue_`.

@@ -12,8 +12,7 @@
 
 #include <understudy/caf.hpp>
 
-#include "actors/application/plain/actor_scope.hpp"
-#include "actors/application/plain/request_gate.hpp"
+#include "actors/application/plain/actor_host.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/execute.hpp"
 
@@ -250,9 +249,12 @@ void caf_host::start() {
 
   // The host fails with its CAF actor, so that the supervisor replaces both. An actor without
   // requests may simply finish.
-  child->attach_functor([link = link_, may_quit = !takes_requests_](const caf::error& reason) {
+  child->attach_functor([&host, link = link_,
+                         may_quit = !takes_requests_](const caf::error& reason) {
     const bool has_quit = !reason || reason == caf::exit_reason::normal;
-    if (has_quit && may_quit) return;
+    if (has_quit && may_quit)
+      return post(caf::actor_cast<caf::actor>(link.host),
+                  task{[&host] { static_cast<actor_host&>(host).report_finished(); }});
     const auto text = has_quit ? "the CAF actor has quit" : exit_reason_text(*link.system, reason);
     post(caf::actor_cast<caf::actor>(link.host), task{[text] { throw std::runtime_error{text}; }});
   });

@@ -88,8 +88,7 @@ std::string actor::send_id() const {
 }
 
 std::uint64_t actor::sequence_number() const {
-  const auto& of = origin("sequence_number()");
-  return of.send_id.empty() ? 0 : detail::require_sequence_number(of.sequence_number);
+  return origin("sequence_number()").sequence_number;
 }
 
 time_point actor::now() const {

@@ -303,7 +303,6 @@ class actor : public understudy::caller {
   /// the request is known.
   std::string send_id() const;
   /// Returns the effect::sequence_number() of that send, or 0 for a call.
-  /// @throws std::logic_error for a send, unless the class declares `in_order`.
   std::uint64_t sequence_number() const;
   /// Returns the time of the node's monotonic clock, which is virtual in a simulation.
   time_point now() const;

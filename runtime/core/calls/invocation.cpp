@@ -24,13 +24,6 @@ void check_entity_key(std::string_view key) {
                    quote_key(key)};
 }
 
-std::uint64_t require_sequence_number(std::uint64_t number) {
-  if (number == 0)
-    throw std::logic_error{
-        "sequence_number() needs `static constexpr bool in_order = true;` in the receiver's class"};
-  return number;
-}
-
 capnp::AnyPointer::Reader staged_state::read() {
   if (is_edited_) return edited_->getRoot<capnp::AnyPointer>().asReader();
   return exists() ? stored_->getRoot<capnp::AnyPointer>() : capnp::AnyPointer::Reader{};

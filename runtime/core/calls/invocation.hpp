@@ -36,10 +36,6 @@ constexpr std::size_t entity_key_bytes_max = 1024;
 /// text.
 void check_entity_key(std::string_view key);
 
-/// Returns the sequence number of a send. Throws std::logic_error if it is 0, which stands for
-/// none.
-std::uint64_t require_sequence_number(std::uint64_t number);
-
 class table_access;
 
 /// A call of send(), send_each() or timer().

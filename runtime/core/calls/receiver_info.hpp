@@ -104,6 +104,8 @@ struct receiver_info {
   const state_usage* usage = nullptr;  ///< Set for an entity type.
   /// The maximum number of running attempts of an effect, or jobs of a plain actor, on one node.
   unsigned concurrency = 0;
+  /// For a plain actor: how many sends one service may have open on a node. Set by each node.
+  unsigned open_sends_max = 0;
   unsigned queued_jobs_max = 0;                   ///< See actor::queued_jobs_max.
   std::uint32_t open_requests_max = 0;            ///< The limit for one entity.
   std::set<std::uint64_t> idempotent_types = {};  ///< See actor::idempotent.

@@ -424,10 +424,8 @@ class effect {
   /// same entity, also after erase(). The other system can so ignore the late attempt of an older
   /// send. The number is at least the time of the send in microseconds since the Unix epoch, and
   /// fits into a signed 64-bit integer.
-  /// @throws std::logic_error unless the class declares `in_order`.
-  std::uint64_t sequence_number() const {
-    return detail::require_sequence_number(run_->sequence_number);
-  }
+  /// Without `in_order`, it is just that time, which several sends may share.
+  std::uint64_t sequence_number() const { return run_->sequence_number; }
   /// Returns a token that is stopped once the result of this attempt is no longer needed, because
   /// the effect was cancelled or parked, or has reached its deadline. A stop callback runs on the
   /// node's event loop, and must not block.

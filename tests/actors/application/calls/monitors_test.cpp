@@ -101,6 +101,43 @@ TEST_F(Monitors, ReportANodeThatIsCutOffOrRestartsAsUnreachable) {
   EXPECT_THAT(ends[1], HasSubstr("unreachable"));
 }
 
+TEST_F(Monitors, ReportAKilledInstanceAsFailed) {
+  watch(us::ref<subject>{"b"});
+  ASSERT_TRUE(us::sim::crash_actor(cluster.node("b"), "subject"));
+  cluster.advance(1s);
+  EXPECT_THAT(ends, ElementsAre("failed: subject on b was ended without its stop()"));
+}
+
+// A paused node does not blame the others for their silence, so only they can tell it.
+TEST_F(Monitors, CompleteOnceIfTheOtherNodeHasGivenUpOnTheirs) {
+  watch(us::ref<subject>{"b"});
+  cluster.node("a").pause();
+  cluster.advance(3s);
+  cluster.node("a").resume();
+  cluster.advance(1s);
+  EXPECT_THAT(ends, ElementsAre("unreachable: node b has lost contact with node a"));
+
+  watch(us::ref<subject>{"b"});
+  cluster.advance(3s);
+  fail(us::ref<subject>{"b"});
+  cluster.advance(1s);
+  EXPECT_THAT(ends, ElementsAre(testing::_, "failed: on purpose"));
+}
+
+TEST_F(Monitors, DoNotFailTheLaterCallsOfTheirActor) {
+  cluster.node("b").crash();
+  cluster.advance(3s);
+  std::optional<us::call_result<Location>> located;
+  run([&](puppet& it) {
+    it.monitor(us::ref<subject>{"b"}).cancel();
+    located = it.call<Locate>(us::ref<subject>{"b"}, [](auto) {}, {.timeout = 60s});
+  });
+  cluster.advance(10s);
+  cluster.node("b").start();
+  cluster.advance(3s);
+  EXPECT_TRUE(located->done()) << located->error_message();
+}
+
 TEST_F(Monitors, WaitForAnInstanceAsACallDoes) {
   cluster.node("b").crash();
   cluster.advance(3s);
@@ -256,6 +293,25 @@ TEST_F(InstanceHandles, NeverReachTheSuccessor) {
   cluster.advance(100ms);
   ASSERT_THAT(exit_reasons, IsEmpty());
   EXPECT_THAT(locate().wait().error_message(), HasSubstr("that instance of leader has ended"));
+}
+
+using finisher = us::caf_actor<>;
+
+caf::behavior finish_later(caf::event_based_actor* self) {
+  self->delayed_send(self, 10s, 1);
+  return {[self](int) { self->quit(); }};
+}
+
+struct MonitorsOfCafActors : Monitors {
+  MonitorsOfCafActors() : Monitors({us::on_each_node<finisher>("finisher", finish_later)}) {}
+};
+
+TEST_F(MonitorsOfCafActors, ReportOneThatQuitsOrHasQuit) {
+  watch(us::ref<finisher>{"b"});
+  EXPECT_THAT(ends, IsEmpty());
+  cluster.advance(10s);
+  watch(us::ref<finisher>{"b"});
+  EXPECT_EQ(ends, std::vector<std::string>(2, "stopped: finisher on b has finished"));
 }
 
 }  // namespace

@@ -47,7 +47,7 @@ struct receiving_actor : us::actor {
   explicit receiving_actor(outside* to) : seen(to) {}
 
   us::coroutine<> on(Note::Reader note, Location::Builder reply) {
-    seen->record({note.getText(), node().name, send_id(), InOrder ? sequence_number() : 0});
+    seen->record({note.getText(), node().name, send_id(), sequence_number()});
     if (seen->pause > 0s) co_await after(seen->pause);
     reply.setNode(node().name);
   }
@@ -58,6 +58,9 @@ struct pool : receiving_actor<false> {
   using receiving_actor::receiving_actor;
 };
 struct ledger : receiving_actor<true> {
+  using receiving_actor::receiving_actor;
+};
+struct backlog : receiving_actor<false> {
   using receiving_actor::receiving_actor;
 };
 
@@ -223,6 +226,24 @@ TEST(SendsToActors, AreOpenByTheThousandAndMayOutlastTheRequestTimeout) {
   EXPECT_EQ(seen.attempts.size(), 2000u);
 }
 
+TEST(SendsToActors, LeaveHalfOfASingletonsRequestsToOtherCallers) {
+  outside seen{.pause = 3s};
+  const auto configure = [](us::cluster_config& config) {
+    config.singletons = {us::default_singleton("backlog", config.timing)};
+    config.singletons.front().requests_max = 100;
+  };
+  us::simulated_cluster cluster{
+      {.seed = us::test_seed(), .configure = configure},
+      us::app{.name = "notes",
+              .services = {us::service{"notes"}.add<sender<backlog>>("to")},
+              .actors = {us::on_one_node<backlog>("backlog", &seen)}}};
+  cluster.advance(2s);
+  cluster.client_at("a").call<Note>(us::ref<sender<backlog>>{"k"},
+                                    [](auto out) { out.setCount(500); });
+  cluster.advance(2s);
+  EXPECT_EQ(seen.attempts.size(), 50u);
+}
+
 TEST(SendsToActors, AreStepsAndUndosOfAFlow) {
   outside seen;
   sending_cluster cluster{seen};
@@ -351,6 +372,20 @@ TYPED_TEST(OrderedSends, ContinueAfterEachKindOfEnd) {
               HasSubstr("late: abandoned;waiting: abandoned;running: abandoned;last: done"));
 }
 
+TYPED_TEST(OrderedSends, ContinueAfterOneThatHasCrashedTwoNodes) {
+  auto& cluster = this->cluster;
+  cluster.allow_failure("crash");
+  this->seen.respond = [](const attempt& each) {
+    if (each.text == "bad") us::simulate_crash();
+  };
+  for (const auto* text : {"bad", "good"})
+    cluster.client_at("a").template call<Note>(us::ref<sender<TypeParam>>{"k"}, note(text));
+  EXPECT_TRUE(cluster.advance_until([&] { return this->seen.texts().size() == 2; }, 5min));
+  EXPECT_THAT(this->seen.texts(), ElementsAre("bad", "good"));
+  EXPECT_EQ(std::ranges::count(this->seen.attempts, "bad", &attempt::text), 2);
+  EXPECT_EQ(cluster.dead_letter_count(), 1u);
+}
+
 TYPED_TEST(OrderedSends, KeepTheirOrderAndNumbersAcrossEraseAndMorePartitions) {
   auto& cluster = this->cluster;
   for (const auto& name : cluster.nodes()) cluster.node(name).clock().jump(1h);
@@ -371,6 +406,18 @@ TYPED_TEST(OrderedSends, KeepTheirOrderAndNumbersAcrossEraseAndMorePartitions) {
   restored.advance(2min);
   EXPECT_THAT(this->seen.texts(), ElementsAre("1", "2", "3", "4"));
   this->expect_growing_numbers();
+}
+
+// The sender's node may run a release in which the actor is not `in_order` yet.
+TEST(SequenceNumbers, AreTheTimeOfASendThatIsNotInOrder) {
+  outside seen;
+  sending_cluster cluster{seen};
+  const auto before_ms = cluster.node("a").context()->cluster_time_ms();
+  cluster.run<pool>("k", note("x"));
+  cluster.advance(1s);
+  ASSERT_EQ(seen.attempts.size(), 1u);
+  EXPECT_NEAR(static_cast<double>(seen.attempts[0].number / 1000), static_cast<double>(before_ms),
+              100);
 }
 
 TEST(SequenceNumbers, FollowTheTimeAfterARestoreOfAnOlderBackup) {

@@ -28,11 +28,19 @@ TEST(Listener, ForgetsANodeThatFails) {
   EXPECT_EQ(it->live, (std::set<std::string>{"a", "c"}));
 }
 
+struct worker;
+
 struct dispatcher : us::actor {
   using messages = us::list<Register, Locate>;
-  std::set<std::string> workers;
+  std::map<std::string, us::monitor_handle> workers;  // By node.
 
-  void on(Register::Reader worker) { workers.insert(worker.getNode()); }
+  void on(Register::Reader registration) {
+    const std::string name = registration.getNode();
+    if (const auto earlier = workers.extract(name)) earlier.mapped().cancel();
+    const auto ended = monitor(us::ref<worker>{name});
+    ended.then([this, name](const us::instance_end&) { workers.erase(name); });
+    workers.emplace(name, ended);
+  }
   void on(Locate::Reader, Location::Builder reply) { reply.setEpoch(workers.size()); }
 };
 
@@ -73,6 +81,22 @@ TEST(RegisteredWorker, IsKnownToTheDispatcherAfterAllFaults) {
     const auto listed = cluster.client_at("a").call<Locate>(us::ref<dispatcher>{}).wait();
     EXPECT_EQ(listed.reply().getEpoch(), 3u);
   });
+}
+
+TEST(RegisteredWorker, IsForgottenDuringAPauseAndRegistersAgain) {
+  us::simulated_cluster cluster{{.seed = us::test_seed(), .priorities = {{"a", 100}}},
+                                us::app{.name = "workers",
+                                        .actors = {us::on_each_node<worker>("worker"),
+                                                   us::on_one_node<dispatcher>("dispatcher")}}};
+  const auto count_later = [&] {
+    cluster.advance(5s);
+    return cluster.client_at("a").call<Locate>(us::ref<dispatcher>{}).wait().reply().getEpoch();
+  };
+  EXPECT_EQ(count_later(), 3u);
+  cluster.node("c").pause();
+  EXPECT_EQ(count_later(), 2u);
+  cluster.node("c").resume();
+  EXPECT_EQ(count_later(), 3u);
 }
 
 struct scheduler : us::actor {

@@ -6,7 +6,7 @@
 /// it. A monitor that ends first therefore leaves nothing to clean up here.
 
 #include "messages/ids.hpp"
-#include "runtime/core/calls/instance_end.hpp"
+#include "runtime/core/calls/outcome.hpp"
 
 #include <cstdint>
 #include <map>

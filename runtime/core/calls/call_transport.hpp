@@ -4,7 +4,6 @@
 
 #include <understudy/options.hpp>
 
-#include "runtime/core/calls/instance_end.hpp"
 #include "runtime/core/calls/outcome.hpp"
 #include "runtime/core/calls/owned_reader.hpp"
 #include "runtime/core/calls/principal.hpp"

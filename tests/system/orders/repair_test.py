@@ -38,6 +38,7 @@ def open_request(cluster, path, body):
 def place(cluster, key):
     location = open_request(cluster, f"services/orders/order/{key}/Place", {"sku": "tea", "count": 1, "total": 2000})
     shows(cluster, f"entities inspect order {key}", "at step approve for ", "awaits the timer Timeout")
+    wait_for("the end of the screening", lambda: not send(cluster, "GET", f"entities/orders/order?key={key}")[1].get("awaited"))
     return location
 
 

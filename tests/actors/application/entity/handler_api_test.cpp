@@ -71,7 +71,7 @@ TEST_F(EntityState, GrowsToTheLimitAndCanAlwaysShrink) {
 TEST(EntityStateInACluster, GrowsToTheLimitAndCanAlwaysShrink) {
   courier_cluster cluster{{.nodes = 1}, [] {
                             us::service clubs{"clubs"};
-                            clubs.add<club>("club").last_write_wins<Club>();
+                            clubs.add<club>("club");
                             return us::app{.name = "clubs", .services = {clubs}};
                           }};
   auto& client = cluster.client_at("a");
@@ -134,6 +134,7 @@ us::app club_app() {
   auto application = courier_app();
   application.services[0].add<club>("club").every(
       100ms, [](us::records<Pong>&) { throw std::out_of_range{"secret of the task"}; });
+  application.services[0].last_write_wins<Club>().last_write_wins<Pong>();
   return application;
 }
 

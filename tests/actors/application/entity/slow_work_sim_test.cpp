@@ -163,6 +163,7 @@ TEST_P(EndlessHandler, InAPeriodicTaskIsParkedAfterOneStall) {
   const auto with_task = [] {
     auto application = courier_app();
     application.services[0].every(3s, [](us::records<Pong>&) { us::simulate_work(us::forever); });
+    application.services[0].last_write_wins<Pong>();
     return application;
   };
   courier_cluster cluster{{.timing = short_stalls, .restart_delay = 2s, .replication = GetParam()},

@@ -17,6 +17,12 @@ if(TARGET us_app AND TARGET counter)
   set_tests_properties(starter_restarts PROPERTIES FIXTURES_REQUIRED starter)
 endif()
 
+if(DEFINED CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME AND NOT UNDERSTUDY_SANITIZE)
+  understudy_test_run(debian_dependencies LABEL tools NEEDS lab package_libraries
+                      COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/debian_test.py ${CMAKE_BINARY_DIR} ${PROJECT_SOURCE_DIR})
+  set_tests_properties(debian_dependencies PROPERTIES RESOURCE_LOCK staged_headers)
+endif()
+
 # Builds spellings/ with AddressSanitizer and with both compilers, whose coroutines differ.
 if(TARGET us_app AND NOT UNDERSTUDY_SANITIZE)
   foreach(compiler g++ clang++)

@@ -283,7 +283,7 @@ class tls_acceptor::worker {
         const int descriptor = found->second.connection.socket.get();
         if (!advance(found->second) || !watch(descriptor, found->first, EPOLLIN))
           begun_.erase(found);
-      } else if (!begin_handshake(start)) {
+      } else if (!begin_handshake()) {
         return;
       }
       budget_.charge(start, start + (thread_cpu_time() - used_before));
@@ -292,35 +292,27 @@ class tls_acceptor::worker {
 
   /// Begins the handshake of the newest waiting client whose address has the fewest unfinished
   /// connections. Returns false if no client waits, or if there is no room.
-  bool begin_handshake(time_point start) {
+  bool begin_handshake() {
     if (waiting_.empty()) return false;
 
     // Searching from the back finds the newest among equals.
     const auto next =
         std::ranges::min_element(waiting_.rbegin(), waiting_.rend(), {}, connections_of_source);
-    const bool had_room = begun_.size() < begun_max();
-    if (!had_room && !displace_begun(next->second)) return false;
+    if (begun_.size() >= begun_max() && !displace_begun(next->second)) return false;
 
     auto client = std::move(waiting_.extract(next->first).mapped());
     if (advance(client)) enter(begun_, std::move(client), EPOLLIN);
-
-    // If this handshake has taken the last place, `begun_` has been full since now.
-    if (had_room) full_since_ = start;
     return true;
   }
 
   /// Closes the oldest begun handshake for the waiting client `next`, and returns true on success.
   ///
-  /// Clients that stall must not block the port, but a slow machine that opens thousands of
-  /// connections must not displace its own handshakes. So at most one handshake is closed per
-  /// `retry_interval`, and only in two cases:
-  /// - `next` arrived after `begun_` had filled up.
-  /// - The oldest handshake has used up its grace period, and comes from another address.
+  /// Clients that stall must not block the port, but a client that opens thousands of connections
+  /// must not displace its own handshakes. So at most one handshake is closed per `retry_interval`,
+  /// after its grace period, and only for another address.
   bool displace_begun(const pending& next) {
-    const bool is_stalled_by_other =
-        next.source != begun_.begin()->second.source && is_overdue(begun_, grace_period);
-    const bool is_newcomer = next.since >= full_since_;
-    if (!is_newcomer && !is_stalled_by_other) return false;
+    if (!is_overdue(begun_, grace_period) || next.source == begun_.begin()->second.source)
+      return false;
     if (now() - displaced_at_ < retry_interval) return false;
 
     evict(begun_, begun_.begin());
@@ -456,7 +448,6 @@ class tls_acceptor::worker {
   std::deque<std::uint64_t> resumable_;  ///< The connections in `begun_` that have new bytes.
   std::uint64_t last_serial_ = listener_serial;
   bool has_backlog_ = false;  ///< True if a listener may hold connections to accept.
-  time_point full_since_;     ///< When a handshake last took a free place in `begun_`.
   time_point displaced_at_;   ///< When displace_begun() last closed a handshake.
   handshake_budget budget_;
   log_limiter logged_;

@@ -127,6 +127,13 @@ class settings_agent final : public node_actor {
            (are_actors_overdue() && has_seen_leader_);
   }
 
+  /// Returns true if an actor fails on a node that has run before, but never well with this build
+  /// and these settings. That stops a rollout, as a bad file does.
+  bool is_release_failing() const {
+    return progress_.state == start_progress::phase::failing && plan().has_stored_view &&
+           !current_record().is_proven;
+  }
+
   void on_snapshot(const node_snapshot& snapshot) {
     using phase = start_progress::phase;
     if (progress_.state == phase::opening) opened_at_ = now();
@@ -258,7 +265,9 @@ class settings_agent final : public node_actor {
       case file_action::report_refusal: return refuse_file(view, describe_refusal());
       case file_action::report_fallback:
         return report_problem(view, findings::start_failed({node().name}, describe_failure()));
-      case file_action::none: return come_to_rest();
+      case file_action::none:
+        if (!is_release_failing()) return come_to_rest();
+        return report_problem(view, findings::release_failing({node().name}, progress_.obstacle));
     }
   }
 

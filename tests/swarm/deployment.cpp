@@ -229,7 +229,7 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   options.embedding.emplace();  // A simulated node has neither client ports nor an interface.
   options.accepted_schema_change = machines.at(node->name).accepted_schema_change;
   options.applies_settings = machines.at(node->name).applies_settings;
-  node_start start{application, options, /*build=*/key_hash(application.version)};
+  node_start start{application, options, /*build=*/0};
   auto started = is_foreign ? listed : start_or_fail(*node, listed, start);
   if (is_foreign)
     if (const auto valid = validate_data_directory(listed, *node->ports.disk); !valid)

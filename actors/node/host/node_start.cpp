@@ -8,6 +8,7 @@
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/records/key_hash.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
@@ -65,7 +66,7 @@ node_start::node_start(const app& application, const run_options& options, std::
     : language_(config_language_of(application)),
       stored_types_(describe_stored_types(application.services, application.version)),
       accepted_schema_change_(options.accepted_schema_change),
-      build_(build),
+      build_(build ^ key_hash(application.version)),
       plan_{.file = {.is_applied = options.applies_settings}} {}
 
 status node_start::check_stored_types(const cluster_view& view) const {
@@ -191,11 +192,16 @@ std::optional<start_plan> node_start::fallback_after(const start_record& failed,
   auto next = plan_;
   next.failed_start = failed;
   next.source = source_of(next, found);
-  if (next.source != plan_.source) return next;
+  if (plan_.source == settings_source::file || last_good_settings_.empty())
+    return next.source != plan_.source ? std::optional{next} : std::nullopt;
 
-  // A node that has joined may have no file, and the file of any node may be what was applied.
-  if (plan_.source == settings_source::file || !has_other_good_settings(found.view))
-    return std::nullopt;
+  // The way back from the stored settings leads to those that have last worked here. The file may
+  // be older, and hold a key that `settings apply` has revoked. It may also be missing, or be what
+  // was applied.
+  if (!has_other_good_settings(found.view)) return std::nullopt;
+  const bool has_run_file =
+      start_values_of(plan_.file.settings) == start_values_of(last_good_settings_);
+  if (has_run_file && next.source == settings_source::file) return next;
   next.file = {.origin = "its last good start", .settings = last_good_settings_};
   next.source = source_of(next, found);
   return next.source == settings_source::file ? std::optional{next} : std::nullopt;

@@ -13,7 +13,7 @@ namespace understudy {
 
 class node_start {
  public:
-  /// `build` identifies the program.
+  /// `build` and app::version together identify the program.
   node_start(const app& application, const run_options& options, std::uint64_t build);
 
   /// Returns what a configuration file of the program may contain.

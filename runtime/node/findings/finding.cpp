@@ -52,6 +52,7 @@ constexpr finding_kind finding_table[] = {
     {finding_code::keys_full, "keys_full", degraded},
     {finding_code::too_many_files, "too_many_files", degraded},
     {finding_code::start_failed, "start_failed", degraded},
+    {finding_code::release_failing, "release_failing", degraded},
     {finding_code::actor_failing, "actor_failing", degraded},
     {finding_code::hook_failing, "hook_failing", degraded},
     {finding_code::hook_unconfirmed, "hook_unconfirmed", degraded},

@@ -43,6 +43,7 @@ enum class finding_code : unsigned char {
   keys_full,
   too_many_files,
   start_failed,
+  release_failing,
   actor_failing,
   hook_failing,
   hook_unconfirmed,

@@ -135,6 +135,7 @@ std::optional<finding> rebuild_finding(finding_code code, const std::vector<std:
       return findings::messages_blocked(nodes, value.text(0), value.text(1));
     case finding_code::task_parked: return findings::task_parked(nodes, value.text(0));
     case finding_code::start_failed: return findings::start_failed(nodes, value.text(0));
+    case finding_code::release_failing: return findings::release_failing(nodes, value.text(0));
     case finding_code::file_differs: return findings::file_differs(nodes, value.text(0));
     case finding_code::state_differs: return findings::state_differs(nodes, value.text(0));
     case finding_code::service_unused:

@@ -131,6 +131,13 @@ finding start_failed(const node_names& nodes, const std::string& error) {
   return {finding_code::start_failed, nodes, reason, next_step, {error}};
 }
 
+finding release_failing(const node_names& nodes, const std::string& error) {
+  const auto reason =
+      fmt::format("this release has never started well on {}: {}", join_names(nodes), error);
+  const auto* next_step = "remove the cause, or roll back; upgrade no further node";
+  return {finding_code::release_failing, nodes, reason, next_step, {error}};
+}
+
 finding file_differs(const node_names& nodes, const std::string& keys) {
   const auto reason = fmt::format("the {} of {} {} from the cluster's settings in {}",
                                   agree(nodes, "file", "files"), join_names(nodes),

@@ -40,6 +40,7 @@ finding not_initialized(const node_names& nodes, const std::string& obstacle);
 finding restart_needed(const node_names& nodes, const std::string& key, std::size_t further_keys);
 /// The node runs with earlier settings, because its start with the stored settings has failed.
 finding start_failed(const node_names& nodes, const std::string& error);
+finding release_failing(const node_names& nodes, const std::string& error);
 finding file_differs(const node_names& nodes, const std::string& keys);
 finding state_differs(const node_names& nodes, const std::string& service);
 /// `bytes` is the size of the service's files on all nodes.

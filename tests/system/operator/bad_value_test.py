@@ -41,9 +41,20 @@ class BadValue(unittest.TestCase):
             (self.cluster.directory / f"{node}.toml").write_text(text)
             self.start(node)
 
-    def start(self, node):
+    def start(self, node, wrapper=()):
         self.cluster.config = self.cluster.directory / f"{node}.toml"
-        self.cluster.start(node, "--apply-settings")
+        self.cluster.start(node, "--apply-settings", wrapper=wrapper)
+
+    def apply_and_restart_c(self, keys):
+        """Changes the stored settings by a command, which leaves the file of node c stale."""
+        (self.cluster.directory / "next.toml").write_text(self.with_store(keys))
+        self.cluster.run("settings", "apply", "--config", "next.toml", check=True)
+        self.cluster.wait_until("the change", lambda: keys in self.cluster.get("c", "/api/v1/settings"))
+        self.restart("c", self.good)
+
+    def await_good_start_of_c(self, keys):
+        last_good = self.cluster.directory / "c/cluster_id/SETTINGS"
+        self.cluster.wait_until("a good start", lambda: last_good.exists() and keys in last_good.read_text(errors="replace"))
 
     def supervise_until(self, what, condition):
         """Starts each node again that has ended, as systemd does."""
@@ -127,6 +138,24 @@ class BadValue(unittest.TestCase):
         self.restart("c", bad)
         self.supervise_until("the fallback", lambda: "c could not start" in self.findings())
         self.assertIn("c has started with the settings of its last good start", self.cluster.output("c"))
+
+    def test_is_left_for_the_last_good_settings_and_not_for_a_stale_file(self):
+        self.apply_and_restart_c("workers = 2")
+        self.await_good_start_of_c("workers = 2")
+        self.apply_and_restart_c("workers = -1")
+        self.supervise_until("the fallback", lambda: "c could not start" in self.findings())
+        self.assertIn("c has started with the settings of its last good start", self.cluster.output("c"))
+
+    def test_a_bad_release_stops_its_rollout_and_keeps_the_stored_settings(self):
+        self.apply_and_restart_c("workers = 2")
+        self.await_good_start_of_c("workers = 2")
+        for _ in range(2):
+            self.cluster.kill("c")
+            self.start("c", wrapper=("env", "UNDERSTUDY_TEST_BAD_RELEASE=1"))
+            self.cluster.wait_until("the failure", lambda: "release_failing" in self.findings() and self.ready_nodes() == "ab")
+        self.assertNotIn("has started with the settings of c.toml", self.cluster.output("c"))
+        self.restart("c", self.good)
+        self.cluster.wait_until_ready()
 
     def test_a_good_value_needs_one_start(self):
         self.restart("c", self.with_store("workers = 2"))

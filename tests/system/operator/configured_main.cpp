@@ -3,12 +3,15 @@
 // - `database` names a file that the factory opens.
 // - With `workers = 0`, the start() of an actor crashes. With -1 it throws, and with 10 it never
 //   ends.
+//
+// With UNDERSTUDY_TEST_BAD_RELEASE, this is another release, whose actor never starts.
 #include <understudy/app.hpp>
 #include <understudy/config_reader.hpp>
 
 #include "tests/support/record_counter.hpp"
 
 #include <csignal>
+#include <cstdlib>
 #include <fstream>
 #include <stdexcept>
 
@@ -19,6 +22,7 @@ struct store_settings {
   std::int64_t workers = 1;
 };
 store_settings settings;
+const bool is_bad_release = std::getenv("UNDERSTUDY_TEST_BAD_RELEASE") != nullptr;
 
 void read_store(const understudy::toml_reader& file, const understudy::cluster_config&) {
   const auto table = file.table("store");
@@ -29,6 +33,7 @@ void read_store(const understudy::toml_reader& file, const understudy::cluster_c
 
 struct pool : understudy::actor {
   understudy::coroutine<> start() {
+    if (is_bad_release) throw std::runtime_error{"the release has a bug"};
     if (settings.workers == 0) std::raise(SIGFPE);
     if (settings.workers < 0) throw std::runtime_error{"the pool has no workers"};
     if (settings.workers == 10) co_await after(std::chrono::hours{1});
@@ -42,7 +47,8 @@ understudy::app make_app() {
           .services = {record_counter_service()},
           .actors = {understudy::on_each_node<pool>("pool")},
           .config_tables = {"store"},
-          .read_config = read_store};
+          .read_config = read_store,
+          .version = is_bad_release ? "2" : "1"};
 }
 
 }  // namespace

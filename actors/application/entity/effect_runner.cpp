@@ -434,6 +434,9 @@ void effect_runner::call_actor(const effect_id& id, const std::shared_ptr<attemp
   const auto on_outcome = [this, id, started, to = relay_.address()](call_outcome&& outcome) {
     post(caf::actor_cast<caf::actor>(to),
          task{[this, id, started, ended = std::move(outcome)]() mutable {
+           // As for a parked effect, waiting uses up no attempt.
+           if (ended.kind == outcome_kind::rejected && ended.reason == message::Reason::PARKED)
+             return defer(id, started->now_ms, effect_lease);
            started->conclude_call(*relay_.node().entity_host, std::move(ended));
            on_attempt(id, started);
          }});

@@ -84,7 +84,9 @@ struct sender : us::entity<Notes> {
   static constexpr bool tolerates_repeats = true;
 
   void on(Note::Reader note) {
-    const us::send_options options{.name = note.getText(), .within = note.getWithinMillis() * 1ms};
+    const us::send_options options{.name = note.getText(),
+                                   .attempts = note.getText() == "once" ? 1u : 0u,
+                                   .within = note.getWithinMillis() * 1ms};
     for (unsigned i = 0; i < note.getCount(); ++i) send(us::ref<To>{note.getNode()}, note, options);
   }
   void on(Withdraw::Reader withdraw) { cancel<Note>(withdraw.getText()); }
@@ -242,6 +244,25 @@ TEST(SendsToActors, LeaveHalfOfASingletonsRequestsToOtherCallers) {
                                     [](auto out) { out.setCount(500); });
   cluster.advance(2s);
   EXPECT_EQ(seen.attempts.size(), 50u);
+}
+
+TEST(SendsToActors, WaitForAParkedHandlerWithoutUsingAnAttempt) {
+  outside seen;
+  sending_cluster cluster{seen};
+  cluster.allow_failure("crash");
+  seen.respond = [](const attempt& each) {
+    if (each.text != "once") us::simulate_crash();
+  };
+  for (const auto* text : {"bad", "worse"}) {
+    cluster.run<pool>(text, note(text, cluster.follower()));
+    cluster.advance(10s);
+  }
+  seen.respond = nullptr;
+  cluster.run<pool>("k", note("once"));
+  cluster.advance(10s);
+  EXPECT_EQ(cluster.answers<pool>(), "");
+  cluster.advance(2min);
+  EXPECT_THAT(cluster.answers<pool>(), HasSubstr("once: done"));
 }
 
 TEST(SendsToActors, AreStepsAndUndosOfAFlow) {

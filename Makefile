@@ -70,7 +70,7 @@ help:
 	@echo "make sanitize  run sanitize-address (tests and fuzzers, with UBSan) and sanitize-thread (unit tests)"
 	@echo "make fuzz      run each fuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS) seconds under AddressSanitizer and UBSan"
 	@echo "make mutants   run mutation tests: enable one deliberate bug at a time and check that a test fails"
-	@echo "make bench     measure the tables and the plot of docs/reference/performance.md, in about 25 minutes"
+	@echo "make bench     measure the tables and the plots of docs/reference/performance.md, in about 40 minutes"
 	@echo "make benchmarks  build all programs of tests/bench with -O2, into $(RELEASE_BUILD)/bench"
 	@echo "make format    run clang-format on all source files"
 	@echo "make tidy      run clang-tidy on all source files, and check that each header compiles alone"

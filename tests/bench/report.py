@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Measures the tables of docs/reference/performance.md, prints them in Markdown, and draws the page's plots.
 
-`make bench` runs this script. It takes about 30 minutes, and needs an otherwise idle machine. The sections "failover" and "scaling" need root.
+`make bench` runs this script. It takes about 40 minutes, and needs an otherwise idle machine. The sections "failover" and "scaling" need root.
 Each run starts a new cluster on loopback, and the systems of a table take turns, so that a change in the machine's speed affects
 all of them. A run with a failed request ends the script, because its rate would mean nothing.
 """

@@ -55,13 +55,15 @@ def calls_per_second(counter, node_count, partitions):
             led = [json.loads(cluster.get(node, "/api/v1/status"))["services"][0]["leader_partitions"] for node in nodes]
             return sum(led) == partitions and max(led) - min(led) <= 1
 
-        cluster.wait_until("balanced leaders", has_balanced_leaders)
+        if partitions > 1:
+            cluster.wait_until("balanced leaders", has_balanced_leaders)
         for process in cluster.processes.values():
             quotas.enter_context(limited(process))
 
         def rate_at(node):
             path = f"/api/v1/services/counter/counter/{node}KEY/Add"
-            return speed.wrk(cluster, path, speed.AMOUNT, CLIENTS_PER_NODE, 10_000, SECONDS, node=node)[0]
+            # A node that has used up its quota may shed a request as overload.
+            return speed.wrk(cluster, path, speed.AMOUNT, CLIENTS_PER_NODE, 10_000, SECONDS, node=node, failure_share_max=0.01)[0]
 
         with concurrent.futures.ThreadPoolExecutor(node_count) as clients:
             return sum(clients.map(rate_at, nodes))

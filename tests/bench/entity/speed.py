@@ -35,7 +35,7 @@ def drain(cluster):
         json.loads(cluster.get(node, "/api/v1/status"))["outboxes"][0]["messages"] == 0 for node in "abc"))
 
 
-def wrk(cluster, path, body, clients, keys=100_000, seconds=None, *, is_keyed=False, node="a"):
+def wrk(cluster, path, body, clients, keys=100_000, seconds=None, *, is_keyed=False, node="a", failure_share_max=0):
     """Returns the rate, and the median and p99 in ms. KEY in `path` counts up to `keys`, and then starts again. With `is_keyed`, each
     request has an Idempotency-Key of its own, as long as a UUID."""
     run = next(prefixes)
@@ -44,9 +44,10 @@ def wrk(cluster, path, body, clients, keys=100_000, seconds=None, *, is_keyed=Fa
     key_header = f"Idempotency-Key: ' .. string.format('{run:08}-%027d', n) .. '\\r\\n" if is_keyed else ""
     tail = f"{after} HTTP/1.1\\r\\nHost: 127.0.0.1\\r\\n{key_header}Content-Type: application/json\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}"
     script.write_text(f"n = 0\nrequest = function() n = n + 1; return 'POST {before}' .. n % {keys} .. '{tail}' end\n"
-                      "done = function(s, l) print('result', s.requests / s.duration * 1e6, l:percentile(50) / 1e3, l:percentile(99) / 1e3) end")
+                      "done = function(s, l) print('result', (s.requests - s.errors.status) / s.duration * 1e6, l:percentile(50) / 1e3, l:percentile(99) / 1e3) end")
     output = subprocess.check_output(["wrk", "-t1", "--timeout=30s", f"-c{clients}", f"-d{seconds or options.seconds}s", "-s", script, cluster.url(node)], text=True)
-    if re.search("Non-2xx|Socket errors", output):
+    failures = sum(map(int, re.findall(r"Non-2xx.*: (\d+)", output)))
+    if "Socket errors" in output or failures > failure_share_max * int(re.search(r"(\d+) requests in", output)[1]):
         sys.exit("some requests failed:\n" + output)
     return [float(each) for each in output.split("result")[1].split()]
 

@@ -52,7 +52,8 @@ def path_of(span):
 
 
 def tree():
-    return {path_of(each) for each in list(spans.values()) if each["traceId"] == TRACE}
+    """Omits the screening, whose spans may end with the killed node."""
+    return {path_of(each) for each in list(spans.values()) if each["traceId"] == TRACE and each["name"] != "screener.Screen"}
 
 
 def call(cluster, path, body, **headers):

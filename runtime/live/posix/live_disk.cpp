@@ -264,6 +264,8 @@ result<std::vector<std::string>> live_disk::list(const std::string& directory) {
 
 status live_disk::make_directory(const std::string& directory) {
   if (!is_inside_root(directory)) return posix_failure("create directory", directory, EPERM);
+  // A file in a recreated data directory would make the next start refuse that directory.
+  if (!holds_current_lock()) return posix_failure("create directory", full_path(directory), ENOENT);
   std::error_code error;
   std::filesystem::create_directories(full_path(directory), error);
   if (error) return posix_failure("create directory", full_path(directory), error.value());

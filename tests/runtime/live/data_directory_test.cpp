@@ -100,6 +100,8 @@ TEST_F(DataDirectory, DetectsExternalDeletionOfItselfOrASubdirectory) {
   EXPECT_TRUE(user->is_in_place());
   std::filesystem::remove_all(path);
   EXPECT_FALSE(user->is_in_place());
+  EXPECT_FALSE(user->make_directory("cluster_id"));
+  EXPECT_FALSE(std::filesystem::exists(path));
 }
 
 TEST_F(DataDirectory, DistrustsAnAddressUntilThePeerThereHasConnected) {

@@ -155,19 +155,21 @@ TEST(PoisonRequests, SpareTheirBatchAndTheRetriesOfCommittedRequests) {
 // The handlers are parallel. A burst makes the requests wait, and so run ahead of their turn.
 TEST(PoisonRequests, DoNotRunAheadOfTheirTurnOnceTheyAreParked) {
   fragile_cluster cluster;
-  cluster.crash("150");
+  // Parks the handler for eve. A key that has crashed would not run ahead in any case.
+  for (const auto* key : {"x", "y"}) cluster.crash(key, "eve");
   const auto count_before = cluster.world().coverage().count(coverage_point::speculation_committed);
   std::vector<call_result<Runs>> calls;
   auto& entry = cluster.follower();
   for (int i = 0; i < 200; ++i) {
     const auto bug = i >= 150 && i % 2 == 0 ? Bug::ABORT : Bug::NONE;
-    const auto key = bug == Bug::ABORT ? "150" : std::to_string(i);
-    calls.push_back(provocation{.key = key, .bug = bug}.send(entry));
+    // A wave takes the requests of one user first, so each other request has a user of its own.
+    const auto user = bug == Bug::ABORT ? "eve" : "user " + std::to_string(i);
+    calls.push_back(provocation{.key = std::to_string(i), .bug = bug, .user = user}.send(entry));
   }
   cluster.advance(4s);
   EXPECT_GT(cluster.world().coverage().count(coverage_point::speculation_committed), count_before);
   EXPECT_EQ(std::ranges::count_if(calls, [](const auto& each) { return each.done(); }), 175);
-  EXPECT_EQ(cluster.crash_count(), 1u);
+  EXPECT_EQ(cluster.crash_count(), 2u);
 }
 
 TEST(PoisonRequests, ForAllPartitionsEndOneNode) {

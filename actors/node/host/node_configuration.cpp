@@ -29,7 +29,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <ranges>
 
 namespace understudy {
 
@@ -273,8 +272,8 @@ result<cluster_config> add_nodes_of_file(cluster_config config, const file_findi
   auto listed = *found.listed;
   auto view = *found.view;
   view.settings.text = origin_of(config).shared_settings;
-  for (const auto& own : found.members | std::views::drop(1)) {
-    const auto further = received_config(view, own, without_own_tables(language));
+  for (std::size_t i = 1; i < found.members.size(); ++i) {
+    const auto further = received_config(view, found.members[i], without_own_tables(language));
     if (!further) return further;
     listed.nodes = with_nodes_of_file(*further, listed).nodes;
   }

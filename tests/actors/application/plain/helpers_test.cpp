@@ -105,8 +105,9 @@ TEST_F(Helpers, MayBeNoneOrNeverWaitOrBeNested) {
     co_await us::when_all(std::move(helpers));
 
     const auto at_once = [](int value) -> us::coroutine<int> { co_return value; };
-    const auto many =
-        co_await us::when_all(std::views::iota(0, 100'000) | std::views::transform(at_once));
+    std::vector<us::coroutine<int>> ready;
+    for (int i = 0; i < 100'000; ++i) ready.push_back(at_once(i));
+    const auto many = co_await us::when_all(std::move(ready));
     EXPECT_EQ(many.back(), 99'999);
 
     const auto [inner, outer] =

@@ -166,7 +166,7 @@ constexpr int http_status_of(outcome_kind kind, message::Reason reason) {
 
 /// Why a monitor has completed.
 enum class end_reason : unsigned char {
-  failed,   ///< The instance has thrown an exception, or its code was parked.
+  failed,   ///< The instance has thrown, was parked, or was ended without its stop().
   stopped,  ///< Its node has ended the instance, for a shutdown or because a singleton moves.
   /// No instance was found in time, or its node has crashed, is cut off or was removed. The
   /// instance may still run.

@@ -51,6 +51,18 @@ TEST_F(Rollout, LeavesNoNodeBehindInARollback) {
   EXPECT_FALSE(cluster_->console().finds(finding_code::restart_needed));
 }
 
+TEST_F(Rollout, IsRolledBackByANodeThatHasNotLearnedOfItsOwnCommit) {
+  set_retention("c", 7);
+  node("c").restart();
+  ASSERT_TRUE(cluster_->world().run_until([this] { return !changes().empty(); }, 10s));
+  node("c").crash();
+  set_retention("c", 0);
+  node("c").start();
+  run_for(60s);
+  EXPECT_EQ(changes(), "");
+  EXPECT_EQ(unready_nodes(), "");
+}
+
 TEST_F(Rollout, RestartsReadyNodesOneAtATime) {
   for (const auto* name : {"a", "b", "c"}) {
     set_retention(name, 7);

@@ -128,22 +128,26 @@ void export_trial::send_random() {
       random_.bernoulli(0.03)
           ? THROW_ONCE
           : one_of<Export::Ending>(random_, {SUCCEED, REJECT, UNAVAILABLE_ONCE, SLOW});
-  send(cluster_, key, target, ending);
+  send(key, target, ending);
 }
 
-call_result<Total> export_trial::send(deployment& through, const std::string& key,
+call_result<Total> export_trial::send(const std::string& key, Export::Target target,
+                                      Export::Ending ending) {
+  return calls_.emplace_back(call(cluster_, calls_.size(), key, target, ending));
+}
+
+call_result<Total> export_trial::call(deployment& through, std::uint64_t id, const std::string& key,
                                       Export::Target target, Export::Ending ending) {
   const auto fill = [&](Export::Builder out) {
-    out.setId(calls_.size());
+    out.setId(id);
     out.setTarget(target);
     out.setEnding(ending);
     if (target == Export::Target::WORKER) out.setHost(one_of(random_, through.members()));
   };
   auto& client = through.client(one_of(random_, through.reachable()));
   const submit_options durably{.acknowledge = acknowledgement::quorum};
-  auto call = client.call<Export>(ref<exporter>{key}, fill, durably);
-  if (target == Export::Target::WORKER) through.actors.exports[calls_.size()].has_deadline = true;
-  return calls_.emplace_back(std::move(call));
+  if (target == Export::Target::WORKER) through.actors.exports[id].has_deadline = true;
+  return client.call<Export>(ref<exporter>{key}, fill, durably);
 }
 
 bool export_trial::keeps_commits() const {
@@ -179,10 +183,12 @@ std::string export_trial::audit() {
 
 std::string export_trial::audit_restored(deployment& restored) {
   if (!keeps_commits()) return {};
-  for (const auto& key : exporter_keys) {
-    const auto id = calls_.size();
-    const auto call = send(restored, key, Export::Target::EFFECT, Export::Ending::SUCCEED).wait();
-    if (!call.done()) return "a restored exporter fails: " + call.error_message();
+  // The original cluster never sees these sends, so `calls_` must not list them.
+  for (auto next_id = calls_.size(); const auto& key : exporter_keys) {
+    const auto id = next_id++;
+    const auto sent =
+        call(restored, id, key, Export::Target::EFFECT, Export::Ending::SUCCEED).wait();
+    if (!sent.done()) return "a restored exporter fails: " + sent.error_message();
     const auto& first = restored.actors.exports[id];
     if (!restored.world().run_until([&] { return first.attempts > 0; }, 30s))
       return "a send of a restored exporter is lost";
@@ -204,11 +210,11 @@ std::string export_trial::drill_parked_send(duration limit) {
   const auto has_ended = [&](std::uint64_t id) {
     return seen.contains(id) && seen.at(id).concluding_turn != UINT64_MAX;
   };
-  send(cluster_, "p", target, Export::Ending::ABORT_ONCE);
+  send("p", target, Export::Ending::ABORT_ONCE);
   cluster_.world().run_for(cluster_.config().timing.request_timeout);
   if (!cluster_.world().run_until([&] { return !cluster_.reachable().empty(); }, limit))
     return "no node is back after a send has crashed one";
-  const auto next = send(cluster_, "p", target, Export::Ending::SUCCEED).wait();
+  const auto next = send("p", target, Export::Ending::SUCCEED).wait();
   if (!keeps_commits() || !seen.contains(first) || !next.done()) return {};
 
   const auto problem = cluster_.await(

@@ -26,8 +26,10 @@ class export_trial {
   std::string drill_parked_send(duration limit);
 
  private:
-  call_result<Total> send(deployment& through, const std::string& key, Export::Target target,
-                          Export::Ending ending);
+  /// Calls an exporter of the original cluster, and keeps the call for audit().
+  call_result<Total> send(const std::string& key, Export::Target target, Export::Ending ending);
+  call_result<Total> call(deployment& through, std::uint64_t id, const std::string& key,
+                          Export::Target target, Export::Ending ending);
   void send_random();
   bool keeps_commits() const;
 

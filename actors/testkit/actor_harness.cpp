@@ -13,6 +13,7 @@
 #include "actors/application/plain/connection_host.hpp"
 #include "actors/application/plain/job_runner.hpp"
 #include "actors/testkit/scripted_nodes.hpp"
+#include "runtime/core/calls/actor_options.hpp"
 #include "runtime/core/calls/invocation.hpp"
 #include "runtime/node/sockets/socket_server.hpp"
 #include "runtime/simulation/simulation.hpp"
@@ -271,6 +272,14 @@ void actor_harness::start_watch(std::shared_ptr<watch_state> watch) {
 }
 
 monitor_token actor_harness::start_monitor(monitor_request request) {
+  try {
+    check_address(request.of);
+  } catch (const rejected& e) {
+    throw std::invalid_argument{e.what()};
+  }
+  if (request.of.key == any_node)
+    throw std::invalid_argument{"a monitor needs one instance: name its node"};
+
   // A probe has an instance at any time, whose id nobody checks.
   constexpr std::uint64_t instance = 1;
   if (request.on_attached) run_in_actor([attach = request.on_attached] { attach(instance); });

@@ -253,6 +253,19 @@ TEST(MonitorsAlone, EndWhenTheTestEndsTheInstance) {
   EXPECT_THROW(probe.end_instance(), std::logic_error);
 }
 
+TEST(MonitorsAlone, NeedOneInstance) {
+  lone_puppet alone;
+  bool is_refused = false;
+  alone.run([&](puppet& it) {
+    try {
+      it.monitor(us::ref<puppet>{"any"}).cancel();
+    } catch (const std::invalid_argument&) {
+      is_refused = true;
+    }
+  });
+  EXPECT_TRUE(is_refused);
+}
+
 // -- Ordinary CAF actors
 
 using observer = us::caf_actor<Location(Locate)>;

@@ -28,6 +28,15 @@ bool is_newer(const concurrent_write& a, const concurrent_write& b) {
   return std::tie(a.timestamp, a.node, a.id.origin) > std::tie(b.timestamp, b.node, b.id.origin);
 }
 
+/// Returns the one of `siblings` that a read shows: the newest, except that any put beats a
+/// concurrent delete. `siblings` must not be empty.
+std::size_t winner_of(const std::vector<concurrent_write>& writes, const index_list& siblings) {
+  return *std::ranges::max_element(siblings, [&](std::size_t a, std::size_t b) {
+    if (writes[a].is_put() != writes[b].is_put()) return writes[b].is_put();
+    return is_newer(writes[b], writes[a]);
+  });
+}
+
 /// Answers causality queries about the first `count` writes of one record.
 class causal_history {
  public:
@@ -68,13 +77,14 @@ class causal_history {
     }
 
     auto found = siblings_seen_by(child);
-    if (child.resolves_siblings) return found;
+    if (child.path.empty()) {
+      if (child.resolves_siblings) return found;
+      // The handler found no record, so the write descends from the newest delete that it has seen.
+      std::erase_if(found, [&](std::size_t each) { return writes_[each].is_put(); });
+    }
 
-    // The handler found no record, so the write descends from the newest delete that it has seen.
-    std::erase_if(found, [&](std::size_t each) { return writes_[each].is_put(); });
-    if (found.empty()) return found;
-    return {*std::ranges::max_element(
-        found, [&](std::size_t a, std::size_t b) { return is_newer(writes_[b], writes_[a]); })};
+    // The write of a field replaces all versions of that field, but has read only their winner.
+    return found.empty() ? found : index_list{winner_of(writes_, found)};
   }
 
  private:
@@ -203,15 +213,9 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
   ensure(count > 0 && count <= writes.size(), count, writes.size());
   const causal_history before{writes, count};
 
-  // The winner is the newest sibling, except that any put beats a concurrent delete.
-  const auto siblings = before.siblings();
   // If no sibling is left, fall back on the newest write.
-  std::size_t winner = count - 1;
-  if (!siblings.empty())
-    winner = *std::ranges::max_element(siblings, [&](std::size_t a, std::size_t b) {
-      if (writes[a].is_put() != writes[b].is_put()) return writes[b].is_put();
-      return is_newer(writes[b], writes[a]);
-    });
+  const auto siblings = before.siblings();
+  const auto winner = siblings.empty() ? count - 1 : winner_of(writes, siblings);
 
   // Collect the writes on which the winner was built, in the order of time.
   const auto in_lineage = lineage_of(writes, count, before, winner);

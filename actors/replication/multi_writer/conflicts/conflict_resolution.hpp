@@ -42,7 +42,8 @@ struct concurrent_write {
   crdt::dot base;    ///< The version that the handler read. None if the record was absent.
   crdt::version_vector context;
   crdt::change_kind kind = crdt::change_kind::put;  ///< The entry's last change.
-  /// True if the write was built on all siblings that its context covers, not only on `base`.
+  /// True if the write replaces all siblings that its context covers, so that `base` says nothing.
+  /// A write of the whole record was then built on all of them.
   bool resolves_siblings = false;
   /// The changed field (see crdt::write_effect), or empty for the whole record.
   std::string path = {};

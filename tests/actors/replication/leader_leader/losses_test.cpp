@@ -102,6 +102,40 @@ TEST(LeaderLeaderLosses, ACounterLosesNothing) {
   for (const auto* node : {"a", "b", "c"}) expect_losses(cluster, node, 0);
 }
 
+/// Returns a service whose additions count in `reads`, which merges, and lengthen `title`, which
+/// does not. Get replies with the additions that the title lacks.
+service half_annotated_counter() {
+  service s{"counter"};
+  const auto name_of = [](auto request) { return request.getName(); };
+  s.on<counter::Add, counter::Total>(
+      name_of, [](record<merges::Article>& kept, counter::Add::Reader, counter::Total::Builder) {
+        kept.edit().setReads(kept.read().getReads() + 1);
+        kept.edit().setTitle(std::string{kept.read().getTitle()} + "+");
+      });
+  s.on<counter::Get, counter::Total>(
+      name_of,
+      [](record<merges::Article>& kept, counter::Get::Reader, counter::Total::Builder reply) {
+        kept.read_only();
+        reply.setValue(kept.read().getReads() - std::ssize(kept.read().getTitle()));
+      });
+  return s;
+}
+
+TEST(LeaderLeaderLosses, EachLostChangeOfAFieldIsListed) {
+  simulated_cluster cluster{leaders(3, test_seed()), half_annotated_counter};
+  ASSERT_TRUE(all_lead(cluster));
+  for (int round = 0; round < 20; ++round) {
+    for (const auto& node : cluster.nodes()) (void)add(cluster, node, "x");
+    cluster.advance(round % 4 * 10ms);
+  }
+  cluster.advance(10s);
+
+  std::int64_t listed = 0;
+  for (const auto& node : cluster.nodes()) listed += std::ssize(losses_at(cluster, node));
+  EXPECT_GT(listed, 20);
+  EXPECT_EQ(listed, value_at(cluster, "a", "x"));
+}
+
 // {a} | {b}, and c is down. The conflict cannot be decided, because c may have unknown writes.
 TEST(LeaderLeaderLosses, AConflictIsUnresolvedWhileANodeIsDown) {
   simulated_cluster cluster{leaders(3, test_seed()), plain_counter};

@@ -133,6 +133,14 @@ TEST(ConflictResolution, EachFieldHasItsOwnWinner) {
       << "the whole record was written again";
 }
 
+// c1 has read only b1's title, so a1 stays lost.
+TEST(ConflictResolution, ALaterWriteOfAFieldHidesNoLoss) {
+  EXPECT_EQ(lost_in({for_field(write({a, 1}, 5, {}, {}), "title"),
+                     for_field(write({b, 1}, 7, {}, {}), "title"),
+                     for_field(write({c, 1}, 8, {}, {{a, 1}, {b, 1}}), "title")}),
+            index_list{0});
+}
+
 // -- comparison with a brute-force reference implementation
 
 bool newer(const concurrent_write& one, const concurrent_write& other) {

@@ -204,12 +204,16 @@ finding requests_refused(const node_names& nodes, const std::string& group,
   return {finding_code::requests_refused, nodes, reason, next_step, {group, error}};
 }
 
+/// Requests fail for any cause, such as a singleton that throws, and most causes have a finding.
+constexpr const char* step_after_symptom =
+    "see the other findings; if none explains this, check the disks, the network and the load of "
+    "the nodes";
+
 finding requests_failed(const node_names& nodes, const std::string& group,
                         const std::string& error) {
   const auto reason = fmt::format("a request to {} through {} has just failed: {}", group,
                                   join_names(nodes), error);
-  const auto* next_step = "check the disks, the network and the load of the nodes";
-  return {finding_code::requests_failed, nodes, reason, next_step, {group, error}};
+  return {finding_code::requests_failed, nodes, reason, step_after_symptom, {group, error}};
 }
 
 finding unserved(const std::string& partition, std::size_t further_partitions) {
@@ -217,8 +221,7 @@ finding unserved(const std::string& partition, std::size_t further_partitions) {
       further_partitions > 0 ? fmt::format(" and {} more partitions", further_partitions) : "";
   const auto reason = fmt::format("the writes to {}{} get no response through any reporting node",
                                   partition, further);
-  const auto* next_step = "check the disks, the network and the load of the nodes";
-  return {finding_code::unserved, {}, reason, next_step};
+  return {finding_code::unserved, {}, reason, step_after_symptom};
 }
 
 // -- Singletons and virtual addresses

@@ -213,8 +213,10 @@ class tls_acceptor::worker {
     auto& known = sources_[host];
     if (auto shared = known.lock()) return shared;
 
-    // The token owns nothing. Its deleter forgets the address when the last connection has gone.
-    const std::shared_ptr<const void> created{this, [this, host](auto*) { sources_.erase(host); }};
+    // The token points to the entry of its address, so that the tokens of two addresses differ.
+    // Its deleter forgets the address when the last connection has gone.
+    const auto forget = [this, host](auto*) { sources_.erase(host); };
+    const std::shared_ptr<const void> created{&known, forget};
     known = created;
     return created;
   }

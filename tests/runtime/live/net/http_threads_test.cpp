@@ -6,6 +6,8 @@
 #include "runtime/live/net/tls/tls_acceptor.hpp"
 #include "runtime/live/posix/live_thread_clocks.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 #include "tests/runtime/live/net/raw_http.hpp"
 #include "tests/support/test_authority.hpp"
 #include "tests/support/waiting.hpp"
@@ -143,34 +145,102 @@ TEST_F(HttpThreads, AllThreadsFinishTheirResponsesWhenTheServerStops) {
     EXPECT_THAT(clients[i].read_until_closed(), testing::EndsWith("{late}"));
 }
 
-TEST(TlsAcceptor, BeginsNoHandshakeWhileTheServerIsBehind) {
-  struct steady_time final : clock {
-    time_point now() const override { return std::chrono::steady_clock::now(); }
+/// An acceptor with memory for one handshake, and a clock that the test moves.
+struct TlsAcceptor : testing::Test {
+  struct manual_clock final : clock {
+    time_point now() const override { return time_point{std::chrono::seconds{seconds}}; }
     std::int64_t wall_ms() const override { return 0; }
     void after(duration, caf::actor, task) override {}
+    std::atomic<int> seconds{1};
   };
-  const test::test_authority authority;
-  const auto node = std::make_shared<node_context>();
-  node->ports.clock = std::make_shared<steady_time>();
-  node->access.certificates =
-      test::value_or_throw(certificate_store::open(authority.issue_node("a"), "a.node.test"));
-  auto listeners = test::value_or_throw(listen_on_all({"127.0.0.1", 0}, "admin"));
-  const auto port = bound_port(listeners.front());
-  std::atomic<bool> is_behind{true};
-  std::atomic<int> checks{0};
-  const tls_acceptor acceptor{
-      node,
-      std::move(listeners),
-      {"http", "", 8, [](auto) {}, [&] { return ++checks, is_behind.load(); }}};
+  struct no_log final : log_sink {
+    void write(severity, std::string_view, std::initializer_list<log_field>) override {}
+  };
+  struct limited_memory final : memory_probe {
+    memory_sample sample() override { return {.limit = 32u << 20}; }
+  };
 
-  std::string hello;
-  const tls_channel channel{authority.anonymous_credentials(), "127.0.0.1", hello};
-  const raw_http client{port};
-  client.send(hello);
-  ASSERT_TRUE(test::eventually([&] { return checks > 10; }));
+  TlsAcceptor() {
+    node->ports.clock = time;
+    node->ports.log = std::make_shared<no_log>();
+    node->memory = std::make_shared<memory_limit>("a", std::make_shared<limited_memory>());
+    other_handshakes.emplace(node.get(), memory_use::http_handshakes);
+    other_handshakes->set(other_handshakes->bound());
+    node->access.certificates =
+        test::value_or_throw(certificate_store::open(authority.issue_node("a"), "a.node.test"));
+
+    auto listeners = test::value_or_throw(listen_on_all({"127.0.0.1", 0}, "admin"));
+    port = bound_port(listeners.front());
+    const auto is_server_behind = [this] {
+      ++checks;
+      return is_behind.load();
+    };
+    acceptor.emplace(node, std::move(listeners),
+                     tls_acceptor::options{"http", "", 8, [](auto) {}, is_server_behind});
+  }
+
+  /// Sends a ClientHello from `source`, and then stalls. Returns once the acceptor has considered
+  /// it.
+  const raw_http& stall(const char* source) {
+    std::string hello;
+    const tls_channel channel{authority.anonymous_credentials(), "127.0.0.1", hello};
+    const auto& client = clients.emplace_back(port, source);
+    client.send(hello);
+    const int before = checks;
+    EXPECT_TRUE(test::eventually([&] { return client.has_input() || checks > before + 20; }));
+    return client;
+  }
+  /// Like stall(), but returns once the handshake holds the only place.
+  const raw_http& occupy(const char* source) {
+    const auto& client = stall(source);
+    EXPECT_TRUE(test::eventually([&] {
+      return other_handshakes->account().held(memory_use::http_handshakes) >
+             other_handshakes->bytes();
+    }));
+    return client;
+  }
+  static bool gets_reply(const raw_http& client) {
+    return test::eventually([&] { return client.has_input(); });
+  }
+
+  const test::test_authority authority;
+  const std::shared_ptr<manual_clock> time = std::make_shared<manual_clock>();
+  const std::shared_ptr<node_context> node = std::make_shared<node_context>();
+  std::optional<memory_claim> other_handshakes;
+  std::uint16_t port = 0;
+  std::atomic<bool> is_behind{false};
+  std::atomic<int> checks{0};
+  std::deque<raw_http> clients;
+  std::optional<tls_acceptor> acceptor;
+};
+
+TEST_F(TlsAcceptor, BeginsNoHandshakeWhileTheServerIsBehind) {
+  is_behind = true;
+  const auto& client = stall("127.0.0.1");
   EXPECT_FALSE(client.has_input());
   is_behind = false;
-  EXPECT_TRUE(test::eventually([&] { return client.has_input(); }));
+  EXPECT_TRUE(gets_reply(client));
+}
+
+TEST_F(TlsAcceptor, LetsAHandshakeKeepItsPlaceForASecond) {
+  const auto& first = occupy("127.0.0.1");
+  time->seconds += 1;
+  const auto& second = stall("127.0.0.2");
+  EXPECT_FALSE(second.has_input());
+
+  time->seconds += 1;
+  EXPECT_TRUE(gets_reply(second));
+  EXPECT_THAT(first.read_until_closed(), testing::Not(testing::HasSubstr("(silence)")));
+}
+
+TEST_F(TlsAcceptor, DisplacesNoHandshakeForAnotherOneOfItsAddress) {
+  occupy("127.0.0.1");
+  time->seconds += 2;
+  const auto& second = stall("127.0.0.1");
+  EXPECT_FALSE(second.has_input());
+
+  time->seconds += 4;  // The first handshake times out.
+  EXPECT_TRUE(gets_reply(second));
 }
 
 }  // namespace

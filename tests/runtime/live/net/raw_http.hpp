@@ -21,9 +21,16 @@ constexpr std::chrono::milliseconds long_timeout{30'000};
 /// An HTTP client that sends raw bytes, so that a test controls the content and the timing.
 class raw_http {
  public:
-  explicit raw_http(std::uint16_t port) : socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
+  /// Connects to `port` on loopback, from the address `source`.
+  explicit raw_http(std::uint16_t port, const char* source = "127.0.0.1")
+      : socket_(::socket(AF_INET, SOCK_STREAM, 0)) {
     sockaddr_in where{};
     where.sin_family = AF_INET;
+    where.sin_addr.s_addr = ::inet_addr(source);
+    const int on = 1;
+    (void)::setsockopt(socket_.get(), IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
+    EXPECT_EQ(::bind(socket_.get(), reinterpret_cast<sockaddr*>(&where), sizeof where), 0);
+
     where.sin_port = htons(port);
     where.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     EXPECT_EQ(::connect(socket_.get(), reinterpret_cast<sockaddr*>(&where), sizeof where), 0);

@@ -12,6 +12,7 @@ struct Ledger {
   newest @3 :Text;
 }
 struct Waiting { request @0 :Text; }
+struct Exports {}
 
 struct Add { name @0 :Text; amount @1 :Int64; }
 struct Start { delayMs @0 :UInt32; }

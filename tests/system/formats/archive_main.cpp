@@ -4,6 +4,9 @@
 // With ARCHIVE_HOLDS_WORK in its environment, the program cannot finish that work, which therefore
 // stays in the files: the effect and the undo of a tour fail, Refused becomes a dead letter, and
 // Held has no handler. All later messages to an entity wait behind its Held.
+//
+// With ARCHIVE_EXPORTS, it also has the entity type `exporter`. That is a stored type which the
+// base of `make check-upgrade` does not know.
 #include <understudy/app.hpp>
 #include <understudy/steps.hpp>
 
@@ -19,6 +22,10 @@ namespace archive {
 namespace us = understudy;
 
 enum class storage { memory, rocksdb, leaders, leaderless };
+
+bool has_exports() {
+  return std::getenv("ARCHIVE_EXPORTS") != nullptr;
+}
 
 bool holds_work() {
   return std::getenv("ARCHIVE_HOLDS_WORK") != nullptr;
@@ -164,6 +171,29 @@ struct desk : us::actor {
   void on(Open::Reader) {}
 };
 
+/// Takes exports in order. While work is held, it takes only those without an amount.
+struct mirror : us::actor {
+  using requests = us::list<Add>;
+  static constexpr bool in_order = true;
+
+  void on(Add::Reader add) {
+    if (holds_work() && add.getAmount() > 0) throw us::unavailable{"not now"};
+    if (sequence_number() == 0) throw us::rejected{"the export has no number"};
+  }
+};
+
+/// Exports each Add, and leaves a mark for each answer.
+template <storage Storage>
+struct exporter : us::entity<Exports> {
+  using requests = us::list<Add>;
+  using messages = us::list<us::answer<Add>>;
+
+  void on(Add::Reader add) { send(us::ref<mirror>{}, add, {.within = std::chrono::hours{24}}); }
+  void on(us::answer<Add> exported) {
+    send<Mark>(us::ref<ledger<Storage>>{key()}).setText(exported.done() ? "exported" : "failed");
+  }
+};
+
 template <storage Storage>
 us::service make_service(const char* name) {
   us::service made{name};
@@ -173,6 +203,7 @@ us::service make_service(const char* name) {
     made.add<gate<Storage>>("gate");
     made.add<trip<Storage>>("trip");
     made.add<tour<Storage>>("tour");
+    if (has_exports()) made.add<exporter<Storage>>("exporter");
   }
   if (holds_work())
     for (auto& receiver : us::detail::service_access::receivers(made))
@@ -182,12 +213,14 @@ us::service make_service(const char* name) {
 }
 
 us::app make_app() {
-  return {.name = "archive",
-          .services = {make_service<storage::memory>("memory"),
-                       make_service<storage::rocksdb>("rocksdb"),
-                       make_service<storage::leaders>("leaders"),
-                       make_service<storage::leaderless>("leaderless"), kv::make_service()},
-          .actors = {us::on_one_node<desk>("desk")}};
+  us::app made{.name = "archive",
+               .services = {make_service<storage::memory>("memory"),
+                            make_service<storage::rocksdb>("rocksdb"),
+                            make_service<storage::leaders>("leaders"),
+                            make_service<storage::leaderless>("leaderless"), kv::make_service()},
+               .actors = {us::on_one_node<desk>("desk")}};
+  if (has_exports()) made.actors.push_back(us::on_each_node<mirror>("mirror"));
+  return made;
 }
 
 }  // namespace archive

@@ -15,6 +15,7 @@ import sys
 import tarfile
 import tempfile
 import time
+import typing
 
 sys.dont_write_bytecode = True
 from archive import SERVICES, WITH_LEADER, Archive, check
@@ -162,14 +163,37 @@ def finish_flows(cluster, locations):
             cluster.expect_marks("leaderless", f"{service}{i}", "held")
 
 
-# For each golden file of a release: the functions that start its work, and that finish it.
-CONTENTS = {"cluster.tar.xz": (start_work, finish_work), "flows.tar.xz": (start_flows, finish_flows)}
+def start_exports(cluster):
+    """Leaves an export that has ended, one that fails, and one that waits for its turn."""
+    for service in WITH_LEADER:
+        for amount in 0, 1, 0:
+            cluster.call(f"{service}/exporter/export/Add", {"amount": amount})
+        cluster.expect_marks(service, "export", "exported")
+    return {}
+
+
+def finish_exports(cluster, _):
+    for service in WITH_LEADER:
+        cluster.call(f"{service}/exporter/export/Add", {})
+        cluster.expect_marks(service, "export", *["exported"] * 4)
+
+
+class Content(typing.NamedTuple):
+    """The functions that start the work of a golden file and that finish it, and the program's environment."""
+    start: typing.Callable
+    finish: typing.Callable
+    environment: dict = {}
+
+
+# The files that the base of `make check-upgrade` can read, and then all files.
+BASE_CONTENTS = {"cluster.tar.xz": Content(start_work, finish_work), "flows.tar.xz": Content(start_flows, finish_flows)}
+CONTENTS = BASE_CONTENTS | {"exports.tar.xz": Content(start_exports, finish_exports, {"ARCHIVE_EXPORTS": "1"})}
 
 
 def write(program, target):
-    start, _ = CONTENTS[target.name]
+    start, _, environment = CONTENTS[target.name]
     with Archive(program) as cluster:
-        cluster.start("abc", env=os.environ | {"ARCHIVE_HOLDS_WORK": "1"})
+        cluster.start("abc", env=os.environ | environment | {"ARCHIVE_HOLDS_WORK": "1"})
         cluster.wait_until_healthy("a")
         write_redo_logs(cluster)
         write_records(cluster)
@@ -191,14 +215,15 @@ def start_from(cluster, golden, names, clock_library, age_ms=2 * HOUR_MS):
         files.extractall(cluster.directory, [each for each in files if each.name.split("/")[0] in names])
         facts = json.load(files.extractfile("facts.json"))
     (cluster.directory / "clock").write_bytes(struct.pack("q", facts["time_ms"] + age_ms - int(time.time() * 1000)))
-    cluster.start("abc", env=os.environ | {"LD_PRELOAD": os.path.abspath(clock_library), "UNDERSTUDY_WRONG_CLOCK": "clock",
-                                           "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"})
+    wrong_clock = {"LD_PRELOAD": os.path.abspath(clock_library), "UNDERSTUDY_WRONG_CLOCK": "clock",
+                   "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+    cluster.start("abc", env=os.environ | CONTENTS[golden.name].environment | wrong_clock)
     cluster.wait_until_ready()
     return facts["locations"]
 
 
 def test(program, clock_library, golden):
-    _, finish = CONTENTS[golden.name]
+    finish = CONTENTS[golden.name].finish
     with Archive(program) as cluster:
         start_from(cluster, golden, list("abc"), clock_library, age_ms=60_000)
         for service in WITH_LEADER:
@@ -226,7 +251,7 @@ if sys.argv[2] == "--write":
             write(sys.argv[1], each)
 elif sys.argv[3:4] == ["--written-by"]:
     with tempfile.TemporaryDirectory() as folder:
-        for each in (pathlib.Path(folder, name) for name in CONTENTS):
+        for each in (pathlib.Path(folder, name) for name in BASE_CONTENTS):
             write(sys.argv[4], each)
             test(*sys.argv[1:3], each)
 else:

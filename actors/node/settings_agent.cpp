@@ -232,11 +232,8 @@ class settings_agent final : public node_actor {
     // is not on the disk yet, or while a repair overrides the view's settings.
     const auto current = settings().current();
     const bool is_view_current = current->settings.text == view->settings.text;
-    const running_facts running{.source = plan().source,
-                                .needs_restart = is_view_current && !current->restart_keys.empty(),
-                                .has_started = has_started(),
-                                .was_file_new = plan().has_new_file};
-    const auto step = next_file_action(facts_, running);
+    const auto step = next_file_action(
+        facts_, {plan().source, is_view_current && !current->restart_keys.empty(), has_started()});
     if (step == file_action::restart && !is_view_current) return;
     take_step(step, *view);
   }

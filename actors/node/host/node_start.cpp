@@ -19,12 +19,8 @@ namespace understudy {
 
 namespace {
 
-file_facts facts_of(const start_plan& plan, const node_start::sources& found) {
-  return metadata::facts_about_file(plan, found.view, node_id_of(found.own.name));
-}
-
 settings_source source_of(const start_plan& plan, const node_start::sources& found) {
-  return choose_source(facts_of(plan, found));
+  return choose_source(metadata::facts_about_file(plan, found.view, node_id_of(found.own.name)));
 }
 
 /// Returns the address that a port keeps if its file moves it from `previous` to `wanted`, which
@@ -165,9 +161,7 @@ void node_start::choose(const sources& found) {
   // The start of another program says nothing about this one, which may be the fix.
   if (previous_ && previous_->build != build_) previous_.reset();
 
-  const auto facts = facts_of(plan_, found);
-  plan_.source = choose_source(facts);
-  plan_.has_new_file = facts.age == file_age::is_new;
+  plan_.source = source_of(plan_, found);
   if (previous_ && !previous_->is_proven) plan_ = fallback_after(*previous_, found).value_or(plan_);
 
   const bool takes_file = plan_.source == settings_source::file;

@@ -23,9 +23,9 @@ file_action next_file_action(const file_facts& file, const running_facts& node) 
       return has_started_with_file ? file_action::restart : file_action::report_refusal;
     const bool runs_file =
         has_started_with_file || (!file.differs_in_start_keys && !node.needs_restart);
-    if (runs_file) return node.has_started ? file_action::commit : file_action::await_start;
-    const bool was_refused = node.was_file_new && !file.equals_stored_settings;
-    return was_refused ? file_action::report_refusal : file_action::restart;
+    if (!runs_file)
+      return file.equals_stored_settings ? file_action::restart : file_action::report_refusal;
+    return node.has_started ? file_action::commit : file_action::await_start;
   }
 
   if (file.age == file_age::unrecorded) return file_action::record;

@@ -45,9 +45,6 @@ struct running_facts {
   settings_source source = settings_source::stored;
   bool needs_restart = false;  ///< True if a restart would bring other, stored settings.
   bool has_started = false;    ///< True if the replicas are open, and the actors run.
-  /// False if the file has become new only since the start. That happens in a rollback: the node
-  /// has sent the bad file and stopped, and that change arrives after its start with the good one.
-  bool was_file_new = true;
 };
 
 enum class file_action {
@@ -75,7 +72,6 @@ settings_source choose_source(const file_facts& file);
 /// | is new and refused, but runs               | a node has left meanwhile    | restart         |
 /// | is new and refused                         | a typing error               | report_refusal  |
 /// | is new and stored, but does not run        | refused, and then applied    | restart         |
-/// | has become new, and does not run           | a quick rollback             | restart         |
 /// | is new, and does not run                   | it was refused at the start  | report_refusal  |
 /// | is new, and the start has not finished     | an actor that fails          | await_start     |
 /// | is new                                     | a rollout or a rollback      | commit          |

@@ -30,7 +30,6 @@ struct start_plan {
   settings_source source = settings_source::file;
   bool knows_cluster = false;  ///< False if the node knew no view, so that it had only its file.
   start_record record = {};    ///< As at the beginning of this start.
-  bool has_new_file = true;    ///< False if the file was not `file_age::is_new` at the start.
   /// The start with the other source, if the node has chosen `source` because that has failed.
   std::optional<start_record> failed_start = {};
   /// True if the node would take the other source after a failure of this start.

@@ -60,10 +60,6 @@ TEST(FileRules, CommitOnlyAFileWithWhichTheNodeHasStarted) {
   const running_facts with_stored{.source = from_view, .has_started = true};
   EXPECT_EQ(next_file_action({.age = file_age::is_new, .differs_in_start_keys = true}, with_stored),
             file_action::report_refusal);
-  EXPECT_EQ(next_file_action({.age = file_age::is_new, .differs_in_start_keys = true},
-                             {.source = from_view, .has_started = true, .was_file_new = false}),
-            file_action::restart)
-      << "a quick rollback";
   EXPECT_EQ(next_file_action({file_age::is_new}, with_stored), file_action::commit)
       << "only live keys";
   EXPECT_EQ(next_file_action({file_age::is_new, "too few nodes"}, {from_file}),

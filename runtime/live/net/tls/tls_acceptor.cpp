@@ -57,12 +57,17 @@ class tls_acceptor::worker {
 
  private:
   using milliseconds = std::chrono::milliseconds;
+  /// An IP address. Its unfinished connections share it, and its begun handshakes share `place`, so
+  /// use_count() counts both.
+  struct client_address {
+    const std::shared_ptr<const void> place = std::make_shared<char>();
+  };
   /// A connection whose handshake has not finished.
   struct pending {
     tls_connection connection;
     std::string peer;
-    /// Shared by the unfinished connections of one IP address, which use_count() thus counts.
-    std::shared_ptr<const void> source;
+    std::shared_ptr<const client_address> source;
+    std::shared_ptr<const void> place = {};  ///< Set while the connection is in `begun_`.
     time_point since = {};
     bool is_rejected = false;
     std::size_t discarded_bytes = 0;  ///< The input since the rejection.
@@ -207,16 +212,21 @@ class tls_acceptor::worker {
     return each.second.source.use_count();
   }
 
-  /// Returns the token that all unfinished connections from the IP address of `socket` share.
-  std::shared_ptr<const void> source_of(int socket) {
+  static long places_of_source(const queue::value_type& each) {
+    return each.second.source->place.use_count() - 1;
+  }
+
+  /// Returns the object that all unfinished connections from the IP address of `socket` share.
+  std::shared_ptr<const client_address> source_of(int socket) {
     const auto host = client_address_of(peer_address_text(socket));
     auto& known = sources_[host];
     if (auto shared = known.lock()) return shared;
 
-    // The token points to the entry of its address, so that the tokens of two addresses differ.
-    // Its deleter forgets the address when the last connection has gone.
-    const auto forget = [this, host](auto*) { sources_.erase(host); };
-    const std::shared_ptr<const void> created{&known, forget};
+    const auto forget = [this, host](const client_address* unused) {
+      sources_.erase(host);
+      delete unused;
+    };
+    const std::shared_ptr<const client_address> created{new client_address, forget};
     known = created;
     return created;
   }
@@ -292,32 +302,40 @@ class tls_acceptor::worker {
     }
   }
 
-  /// Begins the handshake of the newest waiting client whose address has the fewest unfinished
-  /// connections. Returns false if no client waits, or if there is no room.
+  /// Begins the handshake of the newest waiting client whose address has the fewest begun
+  /// handshakes, and then the fewest unfinished connections. Returns false if no client waits, or
+  /// if there is no room.
   bool begin_handshake() {
     if (waiting_.empty()) return false;
 
     // Searching from the back finds the newest among equals.
+    const auto share_of_source = [](const queue::value_type& each) {
+      return std::pair{places_of_source(each), connections_of_source(each)};
+    };
     const auto next =
-        std::ranges::min_element(waiting_.rbegin(), waiting_.rend(), {}, connections_of_source);
-    if (begun_.size() >= begun_max() && !displace_begun(next->second)) return false;
+        std::ranges::min_element(waiting_.rbegin(), waiting_.rend(), {}, share_of_source);
+    if (begun_.size() >= begun_max() && !displace_begun(*next)) return false;
 
     auto client = std::move(waiting_.extract(next->first).mapped());
-    if (advance(client)) enter(begun_, std::move(client), EPOLLIN);
+    if (!advance(client)) return true;
+    client.place = client.source->place;
+    enter(begun_, std::move(client), EPOLLIN);
     return true;
   }
 
-  /// Closes the oldest begun handshake for the waiting client `next`, and returns true on success.
+  /// Closes the oldest begun handshake of the address that has the most, if the address of the
+  /// waiting client `next` has fewer. Returns true on success.
   ///
   /// Clients that stall must not block the port, but a client that opens thousands of connections
-  /// must not displace its own handshakes. So at most one handshake is closed per `retry_interval`,
-  /// after its grace period, and only for another address.
-  bool displace_begun(const pending& next) {
-    if (!is_overdue(begun_, grace_period) || next.source == begun_.begin()->second.source)
-      return false;
+  /// must not displace its own handshakes. At most one handshake is closed per `retry_interval`,
+  /// and only after its grace period.
+  bool displace_begun(const queue::value_type& next) {
     if (now() - displaced_at_ < retry_interval) return false;
+    const auto victim = std::ranges::max_element(begun_, {}, places_of_source);
+    if (places_of_source(*victim) <= places_of_source(next)) return false;
+    if (now() - victim->second.since <= grace_period) return false;
 
-    evict(begun_, begun_.begin());
+    evict(begun_, victim);
     displaced_at_ = now();
     return true;
   }
@@ -393,6 +411,7 @@ class tls_acceptor::worker {
     log(client.peer, "client_handshake_failed", client.connection.channel->error());
     (void)::shutdown(client.connection.socket.get(), SHUT_WR);
     client.connection.channel.reset();
+    client.place.reset();
     client.is_rejected = true;
     enter(silent_, std::move(client), EPOLLIN);
   }
@@ -443,7 +462,7 @@ class tls_acceptor::worker {
                                         : memory_use::frontend_handshakes};
   const owned_socket epoll_{::epoll_create1(EPOLL_CLOEXEC)};
   const owned_socket stop_{::eventfd(0, EFD_CLOEXEC)};
-  std::map<std::string, std::weak_ptr<const void>> sources_;  ///< Must outlive the queues.
+  std::map<std::string, std::weak_ptr<const client_address>> sources_;  ///< Outlives the queues.
   queue silent_;   ///< The connections that have sent nothing yet, and the rejected connections.
   queue waiting_;  ///< The connections whose first bytes wait in the kernel for the budget.
   queue begun_;    ///< The connections that have OpenSSL's state.

@@ -5,14 +5,16 @@
 ///
 /// Bounds:
 /// - Handshakes take at most a quarter of one core (handshake_budget.hpp). Begun handshakes go
-///   first. Of the new handshakes, the IP address with the fewest unfinished connections goes
-///   first. Equals are served newest first (LIFO), because under overload the clients of the oldest
-///   handshakes are about to give up. A client that has left costs nothing.
+///   first. Of the new handshakes, the IP address with the fewest begun ones goes first, and then
+///   that with the fewest connections. Equals are served newest first (LIFO), because under
+///   overload the clients of the oldest handshakes are about to give up. A client that has left
+///   costs nothing.
 /// - A client has 5 s for its first bytes and 5 s for the rest. The client waits at most 60 s for
 ///   its turn, and meanwhile holds no memory of the process.
 /// - Only begun handshakes hold OpenSSL's state: as many as fit into the node's memory_account, and
 ///   at most 1,024. At this limit, up to 100 new clients per second displace handshakes that are
-///   older than a second and from another address. The other clients wait.
+///   older than a second, of the address that has the most, and more than their own. The other
+///   clients wait.
 /// - At `connections_max`, a new connection displaces one that is older than a second: the one that
 ///   has waited longest for its client, or else one of the address that has the most. A flood still
 ///   delays other clients, by one second for each `connections_max` connections in the kernel's

@@ -145,13 +145,16 @@ TEST_F(HttpThreads, AllThreadsFinishTheirResponsesWhenTheServerStops) {
     EXPECT_THAT(clients[i].read_until_closed(), testing::EndsWith("{late}"));
 }
 
-/// An acceptor with memory for one handshake, and a clock that the test moves.
+/// An acceptor with memory for one handshake, until a test calls allow_handshakes(), and a clock
+/// that the test moves.
 struct TlsAcceptor : testing::Test {
   struct manual_clock final : clock {
-    time_point now() const override { return time_point{std::chrono::seconds{seconds}}; }
+    time_point now() const override {
+      return time_point{tenths.load() * std::chrono::milliseconds{100}};
+    }
     std::int64_t wall_ms() const override { return 0; }
     void after(duration, caf::actor, task) override {}
-    std::atomic<int> seconds{1};
+    std::atomic<int> tenths{10};  ///< Of a second.
   };
   struct no_log final : log_sink {
     void write(severity, std::string_view, std::initializer_list<log_field>) override {}
@@ -176,7 +179,7 @@ struct TlsAcceptor : testing::Test {
       return is_behind.load();
     };
     acceptor.emplace(node, std::move(listeners),
-                     tls_acceptor::options{"http", "", 8, [](auto) {}, is_server_behind});
+                     tls_acceptor::options{"http", "", 16, [](auto) {}, is_server_behind});
   }
 
   /// Sends a ClientHello from `source`, and then stalls. Returns once the acceptor has considered
@@ -190,13 +193,16 @@ struct TlsAcceptor : testing::Test {
     EXPECT_TRUE(test::eventually([&] { return client.has_input() || checks > before + 20; }));
     return client;
   }
-  /// Like stall(), but returns once the handshake holds the only place.
+  void allow_handshakes(std::size_t count) {
+    other_handshakes->set(other_handshakes->bound() - count * tls_channel::handshake_memory_bytes);
+  }
+  /// Like stall(), but returns once the handshake holds a further place.
   const raw_http& occupy(const char* source) {
+    const auto held = [&] { return other_handshakes->account().held(memory_use::http_handshakes); };
+    const auto before = held();
     const auto& client = stall(source);
-    EXPECT_TRUE(test::eventually([&] {
-      return other_handshakes->account().held(memory_use::http_handshakes) >
-             other_handshakes->bytes();
-    }));
+    EXPECT_TRUE(test::eventually([&] { return held() > before; }));
+    time->tenths += 1;  // Renews the budget.
     return client;
   }
   static bool gets_reply(const raw_http& client) {
@@ -224,22 +230,37 @@ TEST_F(TlsAcceptor, BeginsNoHandshakeWhileTheServerIsBehind) {
 
 TEST_F(TlsAcceptor, LetsAHandshakeKeepItsPlaceForASecond) {
   const auto& first = occupy("127.0.0.1");
-  time->seconds += 1;
   const auto& second = stall("127.0.0.2");
   EXPECT_FALSE(second.has_input());
 
-  time->seconds += 1;
+  time->tenths += 10;
   EXPECT_TRUE(gets_reply(second));
   EXPECT_THAT(first.read_until_closed(), testing::Not(testing::HasSubstr("(silence)")));
 }
 
+TEST_F(TlsAcceptor, TakesAPlaceFromTheAddressThatHasTheMost) {
+  allow_handshakes(3);
+  occupy("127.0.0.1");
+  const auto& oldest_of_flood = occupy("127.0.0.9");
+  occupy("127.0.0.9");
+  time->tenths += 20;
+  EXPECT_FALSE(stall("127.0.0.9").has_input());
+
+  // The order of the connections would favor the flood, which has fewer.
+  is_behind = true;
+  for (int i = 0; i < 3; ++i) stall("127.0.0.1");
+  is_behind = false;
+  EXPECT_TRUE(gets_reply(clients.back()));
+  EXPECT_THAT(oldest_of_flood.read_until_closed(), testing::Not(testing::HasSubstr("(silence)")));
+}
+
 TEST_F(TlsAcceptor, DisplacesNoHandshakeForAnotherOneOfItsAddress) {
   occupy("127.0.0.1");
-  time->seconds += 2;
+  time->tenths += 20;
   const auto& second = stall("127.0.0.1");
   EXPECT_FALSE(second.has_input());
 
-  time->seconds += 4;  // The first handshake times out.
+  time->tenths += 40;  // The first handshake times out.
   EXPECT_TRUE(gets_reply(second));
 }
 

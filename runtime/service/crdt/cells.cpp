@@ -375,7 +375,9 @@ std::vector<write_effect> effects_of(const change& record_change) {
 
   std::vector<write_effect> effects;
   for (const auto& each : decoded->changes) {
-    if (!writes(each) || each.id.starts_with(fallback_prefix)) continue;
+    if (each.id.starts_with(fallback_prefix)) continue;
+    if (each.resets && !each.value) effects.push_back({std::string{each.id}, change_kind::erase});
+    if (!writes(each)) continue;
     const bool is_set_element = each.value->empty() && !each.id.empty();
     if (is_set_element) continue;
 

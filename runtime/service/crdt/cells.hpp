@@ -152,8 +152,9 @@ struct write_effect {
   std::string path;
   change_kind kind;  ///< Never change_kind::merge.
 };
-/// Returns the effects of a change that a concurrent write could overwrite. Counter increments, set
-/// elements, fallbacks and renewals are omitted, because a concurrent write never undoes them.
+/// Returns the effects of a change that a concurrent write could overwrite, and an `erase` for each
+/// cell that the change empties. Counter increments, added set elements, fallbacks and renewals are
+/// omitted, because a concurrent write never undoes them.
 std::vector<write_effect> effects_of(const change& record_change);
 /// Returns true if a write to one of the two write_effect paths can overwrite a write to the other
 /// path.

@@ -14,6 +14,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string_view>
 #include <tuple>
 
@@ -154,6 +155,31 @@ std::optional<std::size_t> last_concurrent_write(const std::vector<concurrent_wr
   return found;
 }
 
+/// Returns the indexes of the first `count` writes by their paths, without the removals of map
+/// entries and the versions that these have removed.
+///
+/// Suppose that nodes a and b write an entry concurrently, and that b then removes it. The version
+/// of b was the newer one, but that of a survives. A reset of the record removes entries likewise.
+std::map<std::string_view, index_list> group_by_path(const std::vector<concurrent_write>& writes,
+                                                     std::size_t count) {
+  std::map<std::string_view, crdt::version_vector> removed;
+  crdt::version_vector reset;
+  for (const auto& each : std::span{writes}.first(count)) {
+    if (!each.is_put()) removed[each.path].merge(each.context);
+    if (each.path == crdt::lww_cell_id) reset.merge(each.context);
+  }
+
+  std::map<std::string_view, index_list> by_path;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto& write = writes[i];
+    const bool is_entry = !write.path.empty() && !write.path.starts_with(crdt::lww_cell_id);
+    const bool is_gone =
+        !write.is_put() || removed[write.path].covers(write.id) || reset.covers(write.id);
+    if (!is_entry || !is_gone) by_path[write.path].push_back(i);
+  }
+  return by_path;
+}
+
 /// Returns the indexes of the writes whose paths overlap `path`, in ascending order.
 ///
 /// One write can have thousands of paths, so comparing all pairs would be too slow. Only two paths
@@ -246,9 +272,7 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
 
 std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes,
                                          std::size_t count) {
-  std::map<std::string_view, index_list> by_path;
-  for (std::size_t i = 0; i < count; ++i) by_path[writes[i].path].push_back(i);
-
+  const auto by_path = group_by_path(writes, count);
   std::vector<lost_write> lost;
   std::set<crdt::dot> reported;
   for (const auto& each : by_path) {

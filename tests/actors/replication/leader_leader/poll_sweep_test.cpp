@@ -77,6 +77,22 @@ TEST(PollLosses, AreOnlyTheOverwrittenLabels) {
   EXPECT_EQ(lost_labels(cluster), std::vector<std::string>{"green"});
 }
 
+TEST(PollLosses, OmitALabelThatOutlivesItsRemovedRival) {
+  simulated_cluster cluster{leaders(3, test_seed()), poll_service};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.network().isolate({"a"});
+  cluster.advance(1s);
+  for (const auto& [node, label] : {std::pair{"a", "green"}, {"b", "white"}, {"b", ""}}) {
+    ASSERT_TRUE(cast_vote(cluster, node, "tea", 0, label).wait().done());
+    cluster.advance(10ms);
+  }
+  cluster.network().heal();
+  ASSERT_TRUE(agree(cluster));
+  EXPECT_EQ(merges::describe_poll(poll_at(cluster, "c")), "tea=0(green) ");
+  cluster.advance(5s);
+  EXPECT_EQ(lost_labels(cluster), std::vector<std::string>{});
+}
+
 void count_votes_under_faults(const cluster_options& options) {
   simulated_cluster cluster{options, poll_service};
   std::vector<std::pair<std::string, call_result<merges::Poll>>> votes;

@@ -137,6 +137,8 @@ void actor_request::pass_on(const call_outcome& failed) {
            is_handler_bug(failed.reason) ? failed.reason : message::Reason::NONE, failed.text};
   else if (http_status_of(failed.kind, failed.reason) >= service_unavailable)
     own.reason = message::Reason::UNAVAILABLE;
+  else if (failed.reason == message::Reason::PARKED)  // That would say that no handler has run.
+    own.reason = message::Reason::INTERNAL_ERROR;
   finish(truthful(std::move(own)), answer_source::callee);
 }
 

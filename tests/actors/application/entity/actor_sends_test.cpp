@@ -265,6 +265,18 @@ TEST(SendsToActors, WaitForAParkedHandlerWithoutUsingAnAttempt) {
   EXPECT_THAT(cluster.answers<pool>(), HasSubstr("once: done"));
 }
 
+TEST(SendsToActors, UseAnAttemptIfTheHandlerMeetsAParkedCallee) {
+  outside seen;
+  sending_cluster cluster{seen};
+  seen.respond = [](const attempt&) {
+    throw us::call_failure{us::call_outcome::rejected(us::message::Reason::PARKED, "parked", {})};
+  };
+  cluster.run<pool>("k", note("once"));
+  cluster.advance(1min);
+  EXPECT_EQ(seen.attempts.size(), 1u);
+  EXPECT_EQ(cluster.answers<pool>(), "once: abandoned;");
+}
+
 TEST(SendsToActors, AreStepsAndUndosOfAFlow) {
   outside seen;
   sending_cluster cluster{seen};

@@ -2,6 +2,7 @@
 """Upgrades a cluster node by node under load, and back. Every call must succeed, and its work must end.
 
 In each direction, replicas also move to a further node and away from it, while the cluster runs both programs.
+Before that, the old program takes over the files of a crash of the new one.
 
 Usage: upgrade_test.py OLD_ARCHIVE_PROGRAM NEW_ARCHIVE_PROGRAM      `make check-upgrade` builds both programs
 """
@@ -13,10 +14,11 @@ import sys
 import threading
 
 sys.dont_write_bytecode = True
-from archive import SERVICES, WITH_LEADER, Archive
+from archive import SERVICES, WITH_LEADER, Archive, check
 
 JOINERS = "de"  # One for each direction.
 ROUNDS_PER_PHASE = 10
+JOBS_BEFORE_CRASH = 200
 PADDING = "x" * 30_000  # The rounds of one phase overrun the retained log, so a node returns by a snapshot.
 
 
@@ -79,7 +81,40 @@ def upgrade_and_return(cluster, programs, serving, run_phase):
             move_replicas(cluster, JOINERS[number // 3], run_phase)
 
 
+def roll_back_after_crash(old, new):
+    """Senders erase their messages some time after the delivery, so a crash under load leaves some that were handled. The old
+    program delivers those again, and must recognize them by what the new one has stored."""
+    with Archive(new) as cluster, concurrent.futures.ThreadPoolExecutor(2 * len(WITH_LEADER)) as pool:
+        cluster.start("abc")
+        cluster.wait_until_healthy("a")
+        started, crashed = [], threading.Event()
+
+        def start_jobs(service, node):
+            for key in (f"{node}{i}" for i in itertools.count()):
+                if cluster.request(node, "POST", f"/api/v1/services/{service}/ledger/{key}/Start", {})[0] == 200:
+                    started.append((service, key))
+                if crashed.is_set():
+                    return
+
+        runs = [pool.submit(start_jobs, service, node) for service in WITH_LEADER for node in "ab"]
+        try:
+            cluster.wait_until("the jobs before the crash", lambda: len(started) >= JOBS_BEFORE_CRASH)
+            cluster.kill_all()
+        finally:
+            crashed.set()
+        concurrent.futures.wait(runs)
+
+        cluster.program = old
+        cluster.start("abc")
+        cluster.wait_until_healthy("a")
+        cluster.expect("the end of all work", cluster.pending, set())
+        for service, key in started:
+            check(sorted(cluster.ledger(service, f"{key}-inbox")["marks"]), ["held", "refused"], f"the messages to {service}/{key}-inbox")
+        print(f"{len(started)} jobs have survived a crash and a rollback", flush=True)
+
+
 def main(old, new):
+    roll_back_after_crash(old, new)
     with Archive(old, JOINERS) as cluster, concurrent.futures.ThreadPoolExecutor(len(SERVICES)) as pool:
         cluster.start("abc")
         cluster.wait_until_healthy("a")

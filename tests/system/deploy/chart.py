@@ -161,11 +161,11 @@ class Scenario:
             before = self.shell(count)
             self.shell(f"kubectl -n shop exec {name} -- sh -c 'kill 1'")
             wait_until(f"{name} is ready again", lambda: self.shell(count) != before and self._pod(name)[1], interval=2)
+        self.shell(guide("backup"))
         step("deleting those two pods, which return with the mistyped key")
         for name in ("orders-1", "orders-0"):
             self._await_new_pod(name, f"kubectl -n shop delete pod/{name}")
         expect(not self._pod("orders-2")[1], "no pod stops the rollout")
-        self.shell(guide("backup"))
         self._change("helm rollback orders -n shop")
 
     def roll_back_from_rocksdb(self):

@@ -91,6 +91,8 @@ class settings_agent final : public node_actor {
   void report_plan() const {
     if (plan().knows_cluster && plan().source == settings_source::file)
       report("has started with the settings of " + plan().file.origin);
+    if (plan().source == settings_source::last_good)
+      report("has started with the settings of its last good start");
     if (const auto& ports = plan().withheld_ports; !ports.empty())
       report("has not opened the new address of " + join_names(ports) +
              ", because it runs the cluster's settings, which may be more open than its file; "
@@ -232,10 +234,19 @@ class settings_agent final : public node_actor {
     // is not on the disk yet, or while a repair overrides the view's settings.
     const auto current = settings().current();
     const bool is_view_current = current->settings.text == view->settings.text;
-    const auto step = next_file_action(
-        facts_, {plan().source, is_view_current && !current->restart_keys.empty(), has_started()});
+    const running_facts running{.source = plan().source,
+                                .needs_restart = is_view_current && !current->restart_keys.empty(),
+                                .has_started = has_started(),
+                                .has_values_of_file = has_values_of_file_};
+    const auto step = next_file_action(facts_, running);
     if (step == file_action::restart && !is_view_current) return;
     take_step(step, *view);
+  }
+
+  bool has_started_with_values_of_file() const {
+    const auto& started = origin_of(settings().started()).shared_settings;
+    const auto file = with_removed_services(plan().file.settings, started);
+    return std::ranges::all_of(compare_settings(started, file), &settings_difference::is_live);
   }
 
   void assess_file(const cluster_view& view) {
@@ -263,12 +274,19 @@ class settings_agent final : public node_actor {
       case file_action::record: return submit_file(view, step);
       case file_action::restart: return start_again();
       case file_action::report_refusal: return refuse_file(view, describe_refusal());
-      case file_action::report_fallback:
-        return report_problem(view, findings::start_failed({node().name}, describe_failure()));
+      case file_action::report_fallback: return report_fallback(view);
       case file_action::none:
         if (!is_release_failing()) return come_to_rest();
         return report_problem(view, findings::release_failing({node().name}, progress_.obstacle));
     }
+  }
+
+  void report_fallback(const cluster_view& view) {
+    // If an actor fails with both sources, the settings are not to blame.
+    const bool has_failed_again = progress_.state == start_progress::phase::failing;
+    report_problem(view, has_failed_again
+                             ? findings::release_failing({node().name}, progress_.obstacle)
+                             : findings::start_failed({node().name}, describe_failure()));
   }
 
   std::string describe_failure() const {
@@ -443,6 +461,7 @@ class settings_agent final : public node_actor {
   bool has_stored_settings_ = false;
   bool is_storing_ = false;
 
+  const bool has_values_of_file_ = has_started_with_values_of_file();
   std::uint64_t assessed_version_ = 0;  ///< The view to which the next three members refer.
   file_facts facts_;
   std::vector<std::string> differing_keys_;

@@ -271,6 +271,19 @@ TEST_F(RolloutOfUsers, KeepsTheNewPortClosedAfterTheFileHasFailed) {
   }
 }
 
+TEST_F(RolloutOfUsers, KeepsTheLimitOfItsFileAfterAFallback) {
+  add_users_and_open_port();
+  restart("a");
+  plan_.file.shared["cluster"]["anonymous"] = "'operate'";
+  for (const int retention : {7, retention_that_fails_an_actor}) {
+    apply_by_command(retention);
+    node("a").restart();
+    run_for(10s);
+    EXPECT_FALSE(lets_strangers_in()) << retention;
+  }
+  EXPECT_EQ(settings_of_node("a").plan().source, settings_source::last_good);
+}
+
 TEST_F(RolloutOfUsers, RefusesAFileUnderWhichAnotherNodeCouldNotStart) {
   file("a").nodes["a"]["admin"] = "'0.0.0.0:8000'";
   restart("a");

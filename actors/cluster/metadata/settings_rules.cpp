@@ -207,17 +207,14 @@ void write_change(const file_change& change, message::ClusterCommand::Shared::Bu
 
 file_facts facts_about_file(const start_plan& plan, const cluster_view& view, node_id node) {
   file_facts facts{age_of(plan, view, node), plan.file.error};
+  const auto& stored = view.settings.text;
+  const auto& failed = plan.failed_start;
+  facts.has_stored_failed = failed && failed->settings_hash == hash_settings(stored);
   if (!facts.refusal.empty()) return facts;
 
-  const auto& stored = view.settings.text;
   const auto change = change_by_file(plan.file, view);
-  const auto differences = compare_settings(stored, change.settings.text);
-  facts.equals_stored_settings = differences.empty();
-  facts.differs_in_start_keys = !std::ranges::all_of(differences, &settings_difference::is_live);
-  if (const auto& failed = plan.failed_start) {
-    facts.has_file_failed = failed->settings_hash == change.file_hash;
-    facts.has_stored_failed = failed->settings_hash == hash_settings(stored);
-  }
+  facts.has_file_failed = failed && failed->settings_hash == change.file_hash;
+  facts.equals_stored_settings = compare_settings(stored, change.settings.text).empty();
   if (facts.equals_stored_settings) return facts;
 
   // A file that the node only falls back to is never committed, so the controller has no say.

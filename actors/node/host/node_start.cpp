@@ -83,11 +83,12 @@ result<cluster_config> node_start::configure(const sources& found) {
 
   auto view = found.view;
   auto own = found.own;
-  if (plan_.source == settings_source::file) {
-    view.settings.text = with_removed_services(plan_.file.settings, view.settings.text);
-    plan_.file_access = access_rules_of(plan_.file.settings);
-  } else {
+  if (plan_.source != settings_source::file)
     plan_.withheld_ports = withhold_new_ports(own, view, found.file);
+  if (plan_.source != settings_source::stored) {
+    const auto& chosen = chosen_settings(found.view);
+    view.settings.text = with_removed_services(chosen, view.settings.text);
+    plan_.file_access = access_rules_of(chosen);
   }
   auto config = received_config(view, own, language_, plan_.source);
   if (!config) return config;
@@ -164,18 +165,23 @@ void node_start::choose(const sources& found) {
   plan_.source = source_of(plan_, found);
   if (previous_ && !previous_->is_proven) plan_ = fallback_after(*previous_, found).value_or(plan_);
 
-  const bool takes_file = plan_.source == settings_source::file;
   auto& record = plan_.record;
-  record = {hash_settings(takes_file ? plan_.file.settings : found.view.settings.text), build_};
+  record = {hash_settings(chosen_settings(found.view)), build_};
   record.is_proven =
       previous_ && previous_->is_proven && previous_->settings_hash == record.settings_hash;
   plan_.has_other_source = is_fallback() || fallback_after(record, found).has_value();
-  plan_.has_new_settings = takes_file || has_other_good_settings(found.view);
+  plan_.has_new_settings =
+      plan_.source != settings_source::stored || has_other_good_settings(found.view);
 
   // A node that cannot write must still start. It then has no way back but the previous file.
   if (found.storage == nullptr) return;
   if (record.is_proven || store_start_record(*found.storage, record))
     directory_ = found.storage->real_path("");
+}
+
+const std::string& node_start::chosen_settings(const cluster_view& view) const {
+  if (plan_.source == settings_source::stored) return view.settings.text;
+  return plan_.source == settings_source::file ? plan_.file.settings : last_good_settings_;
 }
 
 /// Returns true if the node has last started well with other values than `view` has for a start.
@@ -191,20 +197,21 @@ std::optional<start_plan> node_start::fallback_after(const start_record& failed,
                                                      const sources& found) const {
   auto next = plan_;
   next.failed_start = failed;
-  next.source = source_of(next, found);
-  if (plan_.source == settings_source::file || last_good_settings_.empty())
+  if (plan_.source == settings_source::file || last_good_settings_.empty()) {
+    next.source = source_of(next, found);
     return next.source != plan_.source ? std::optional{next} : std::nullopt;
+  }
 
   // The way back from the stored settings leads to those that have last worked here. The file may
   // be older, and hold a key that `settings apply` has revoked. It may also be missing, or be what
   // was applied.
-  if (!has_other_good_settings(found.view)) return std::nullopt;
-  const bool has_run_file =
-      start_values_of(plan_.file.settings) == start_values_of(last_good_settings_);
-  if (has_run_file && next.source == settings_source::file) return next;
-  next.file = {.origin = "its last good start", .settings = last_good_settings_};
-  next.source = source_of(next, found);
-  return next.source == settings_source::file ? std::optional{next} : std::nullopt;
+  const auto& stored = found.view.settings.text;
+  if (failed.settings_hash != hash_settings(stored) || !has_other_good_settings(found.view))
+    return std::nullopt;
+  const auto last_good = with_removed_services(last_good_settings_, stored);
+  if (!check_file_may_run(stored, last_good, /*is_new=*/false)) return std::nullopt;
+  next.source = settings_source::last_good;
+  return next;
 }
 
 void node_start::configure_seed(cluster_config& seed) const {

@@ -56,6 +56,7 @@ class node_start {
  private:
   void describe_node(const sources& found);
   void choose(const sources& found);
+  const std::string& chosen_settings(const cluster_view& view) const;
   bool has_other_good_settings(const cluster_view& view) const;
   std::optional<start_plan> fallback_after(const start_record& failed, const sources& found) const;
   void complete(cluster_config& config, const start_plan& plan) const;

@@ -133,8 +133,9 @@ finding start_failed(const node_names& nodes, const std::string& error) {
 
 finding release_failing(const node_names& nodes, const std::string& error) {
   const auto reason =
-      fmt::format("this release has never started well on {}: {}", join_names(nodes), error);
-  const auto* next_step = "remove the cause, or roll back; upgrade no further node";
+      fmt::format("this release has never started well with these settings on {}: {}",
+                  join_names(nodes), error);
+  const auto* next_step = "remove the cause, or undo the last change; restart no further node";
   return {finding_code::release_failing, nodes, reason, next_step, {error}};
 }
 

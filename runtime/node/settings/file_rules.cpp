@@ -13,17 +13,16 @@ settings_source choose_source(const file_facts& file) {
 }
 
 file_action next_file_action(const file_facts& file, const running_facts& node) {
-  const bool has_started_with_file = node.source == settings_source::file;
-  if (has_started_with_file && file.has_stored_failed) return file_action::report_fallback;
+  if (node.source != settings_source::stored && file.has_stored_failed)
+    return file_action::report_fallback;
   if (file.age == file_age::not_applied) return file_action::none;
   if (file.has_file_failed) return file_action::report_refusal;
 
   if (file.age == file_age::is_new) {
+    const bool has_started_with_file = node.source == settings_source::file;
     if (!file.refusal.empty())
       return has_started_with_file ? file_action::restart : file_action::report_refusal;
-    const bool runs_file =
-        has_started_with_file || (!file.differs_in_start_keys && !node.needs_restart);
-    if (!runs_file)
+    if (!has_started_with_file && !node.has_values_of_file)
       return file.equals_stored_settings ? file_action::restart : file_action::report_refusal;
     return node.has_started ? file_action::commit : file_action::await_start;
   }

@@ -19,7 +19,8 @@ namespace understudy {
 
 enum class settings_source {
   stored,  ///< The settings in the cluster view.
-  file
+  file,
+  last_good  ///< Those of the node's last good start, after the stored settings have failed.
 };
 
 /// How a node's file relates to the files that the view has recorded.
@@ -35,9 +36,8 @@ struct file_facts {
   /// Why the node must not run the file, or empty.
   std::string refusal = {};
   bool equals_stored_settings = false;
-  bool differs_in_start_keys = false;  ///< False if a running node could follow each difference.
-  bool has_file_failed = false;        ///< True if the previous start has failed with the file.
-  bool has_stored_failed = false;      ///< Likewise, with the settings that are stored now.
+  bool has_file_failed = false;    ///< True if the previous start has failed with the file.
+  bool has_stored_failed = false;  ///< Likewise, with the settings that are stored now.
 };
 
 /// The facts about a node that runs.
@@ -45,6 +45,10 @@ struct running_facts {
   settings_source source = settings_source::stored;
   bool needs_restart = false;  ///< True if a restart would bring other, stored settings.
   bool has_started = false;    ///< True if the replicas are open, and the actors run.
+  /// True if the settings of the start differ from the file only in live keys. Suppose that node c
+  /// sends a bad file, and is rolled back before that change arrives. It starts with the stored
+  /// settings, which are still those of its file, and may commit that file once it has become new.
+  bool has_values_of_file = false;
 };
 
 enum class file_action {
@@ -53,20 +57,21 @@ enum class file_action {
   record,           ///< Only records the hash.
   restart,          ///< Starts the node again.
   report_refusal,   ///< Serves with the stored settings, and says why not with the file.
-  report_fallback,  ///< Serves with the file, and says why not with the stored settings.
+  report_fallback,  ///< Serves with other settings, and says why not with the stored ones.
   none
 };
 
 /// Returns the settings with which a node starts: the file if it is new, and otherwise the stored
 /// settings. If the previous start has failed with those, returns the other source. Never returns a
-/// file that is refused, or that would change nothing.
+/// file that is refused, or that would change nothing. node_start prefers `last_good` to an old
+/// file.
 settings_source choose_source(const file_facts& file);
 
 /// Returns the step of the first row that applies to a running node:
 ///
 /// | the file                                   | example                      | step            |
 /// |--------------------------------------------|------------------------------|-----------------|
-/// | runs, because the stored settings failed   | after a bad `settings apply` | report_fallback |
+/// | any, after the stored settings have failed | a bad `settings apply`       | report_fallback |
 /// | is not applied                             |                              | none            |
 /// | has failed                                 | a database that is missing   | report_refusal  |
 /// | is new and refused, but runs               | a node has left meanwhile    | restart         |

@@ -57,7 +57,7 @@ node_settings::node_settings(cluster_config started, understudy::repair repair,
       snapshot_rate_(started_.log.snapshot_rate),
       move_rate_(started_.moves.bytes_per_second),
       file_access_(plan_.file_access),
-      awaits_insecure_(plan_.source == settings_source::file &&
+      awaits_insecure_(plan_.source != settings_source::stored &&
                        has_plain_port_beyond_loopback(started_)),
       current_(std::make_shared<const snapshot>(
           snapshot{{origin_of(started_).shared_settings}, {}, started_})) {
@@ -83,7 +83,7 @@ node_settings::node_settings(cluster_config started, understudy::repair repair,
 
 bool node_settings::runs_unstored_file() const {
   const auto now = step.load();
-  return plan_.source == settings_source::file && now != file_action::none &&
+  return plan_.source != settings_source::stored && now != file_action::none &&
          now != file_action::record;
 }
 

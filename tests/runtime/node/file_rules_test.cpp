@@ -50,18 +50,20 @@ const file_case file_cases[] = {
 TEST(FileRules, ChooseTheSourceAndTheStep) {
   for (const auto& each : file_cases) {
     EXPECT_EQ(choose_source(each.file), each.source) << each.example;
-    EXPECT_EQ(next_file_action(each.file, {.source = each.source, .has_started = true}), each.step)
-        << each.example;
+    const running_facts node{.source = each.source,
+                             .has_started = true,
+                             .has_values_of_file = each.file.equals_stored_settings};
+    EXPECT_EQ(next_file_action(each.file, node), each.step) << each.example;
   }
 }
 
 TEST(FileRules, CommitOnlyAFileWithWhichTheNodeHasStarted) {
   EXPECT_EQ(next_file_action({file_age::is_new}, {from_file}), file_action::await_start);
-  const running_facts with_stored{.source = from_view, .has_started = true};
-  EXPECT_EQ(next_file_action({.age = file_age::is_new, .differs_in_start_keys = true}, with_stored),
-            file_action::report_refusal);
+  running_facts with_stored{.source = from_view, .has_started = true};
+  EXPECT_EQ(next_file_action({file_age::is_new}, with_stored), file_action::report_refusal);
+  with_stored.has_values_of_file = true;
   EXPECT_EQ(next_file_action({file_age::is_new}, with_stored), file_action::commit)
-      << "only live keys";
+      << "only live keys, or a quick rollback";
   EXPECT_EQ(next_file_action({file_age::is_new, "too few nodes"}, {from_file}),
             file_action::restart);
 }

@@ -216,9 +216,9 @@ class Scenario:
 
     def apply_manifest(self):
         step("changing a setting that needs a restart, with helm template and kubectl apply")
-        apply = f"helm template orders {CHART} -n shop -f values.yaml --set storage.size=$size,cluster.profile=wan | kubectl -n shop apply -f -"
+        apply = f"helm template orders {CHART} -n shop -f current.yaml --set storage.size=$size,cluster.profile=wan | kubectl -n shop apply -f -"
         size = "size=$(kubectl -n shop get statefulset/orders -o 'jsonpath={..requests.storage}')"
-        self._change(f"{size}; {apply}; {apply}")
+        self._change(f"helm get values orders -n shop -o yaml >current.yaml; {size}; {apply}; {apply}")
         self._expect_setting('profile = "wan"')
 
     def restore(self):
@@ -298,8 +298,8 @@ def check_chart(archives, work, context, load_image):
             scenario.disrupt()
             scenario.scale()
             scenario.grow_volumes()
-            scenario.apply_manifest()
             scenario.roll_back_from_rocksdb()
+            scenario.apply_manifest()  # Helm 4 refuses to upgrade what kubectl has changed.
         scenario.restore()
         scenario.install_kv()
         scenario.shell("kubectl delete namespace shop clients --wait=false")

@@ -170,7 +170,7 @@ class Scenario:
 
     def roll_back_from_rocksdb(self):
         step("switching to RocksDB")
-        self._change(f"""{UPGRADE} --set 'config=[service.orders]\nstate = "rocksdb"\n[log]\nsnapshot_bytes = 65536'""")
+        self._change(f"""{UPGRADE} --set 'config=[service.orders]\npartitions = 4\nstate = "rocksdb"\n[log]\nsnapshot_bytes = 65536'""")
         step("rolling back from RocksDB, and deleting another pod")
         self.shell("helm rollback orders -n shop")
         self._wait_for_finding("services_not_added")

@@ -77,6 +77,9 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
 
 caf::behavior actor_host::make_behavior() {
   inspect_backlog("open requests of a plain actor", [this] { return open_requests_.size(); });
+  // CAF 1.x empties the mailbox before on_exit(). A request that only a queued task holds would
+  // then count as dropped by its handler, and would not be repeated.
+  if (!receiver_.handlers.empty()) attach_functor([this] { end_open_requests(); });
   // A CAF actor runs without messages to its host, which must still end it once it is parked.
   if (receiver_.is_caf_actor)
     post(node().registry->find(crash_reporter_key()), watch_crashes{address()});
@@ -561,13 +564,7 @@ void actor_host::on_exit() {
   node_actor::on_exit();
   announce(/*is_live=*/false);
   queue_.clear();
-  // End the open requests. The reason STOPPING lets an idempotent call go to another instance. A
-  // request that has thrown has ended already, and so cannot make that instance throw too. A
-  // responder may outlive the object, in a timer or a job.
-  for (const auto& [number, each] : std::exchange(open_requests_, {}))
-    if (const auto open = each.lock(); open)
-      open->finish(call_outcome{outcome_kind::unknown, message::Reason::STOPPING,
-                                receiver_.name + " on " + node().name + " ended before replying"});
+  end_open_requests();
   gate_->clear();
 
   // Destroy the callbacks and coroutines. Their destructors are the application's code, and may
@@ -586,6 +583,16 @@ void actor_host::on_exit() {
   if (!jobs) return destroy_object();
   // The object refers to this host, so the handle keeps the host's memory too.
   jobs->adopt(object_, task{[this, keep_alive = handle()] { destroy_object(); }});
+}
+
+/// The reason STOPPING lets an idempotent call go to another instance. A request that has thrown
+/// has ended already, and so cannot make that instance throw too. A responder may outlive the
+/// object, in a timer or a job.
+void actor_host::end_open_requests() {
+  for (const auto& [number, each] : std::exchange(open_requests_, {}))
+    if (const auto open = each.lock(); open)
+      open->finish(call_outcome{outcome_kind::unknown, message::Reason::STOPPING,
+                                receiver_.name + " on " + node().name + " ended before replying"});
 }
 
 void actor_host::destroy_object() {

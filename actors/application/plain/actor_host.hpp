@@ -110,6 +110,7 @@ class actor_host : public node_actor, public answering_actor {
   void run_lifecycle_function(const lifecycle_function& function, std::function<void()> on_end);
   std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
   void quit_if_drained();
+  void end_open_requests();
   void destroy_object();
 
   receiver_info receiver_;

@@ -249,14 +249,20 @@ void caf_host::start() {
 
   // The host fails with its CAF actor, so that the supervisor replaces both. An actor without
   // requests may simply finish.
-  child->attach_functor([&host, link = link_,
+  child->attach_functor([&host, link = link_, ended = child_,
                          may_quit = !takes_requests_](const caf::error& reason) {
     const bool has_quit = !reason || reason == caf::exit_reason::normal;
     if (has_quit && may_quit)
       return post(caf::actor_cast<caf::actor>(link.host),
                   task{[&host] { static_cast<actor_host&>(host).report_finished(); }});
     const auto text = has_quit ? "the CAF actor has quit" : exit_reason_text(*link.system, reason);
-    post(caf::actor_cast<caf::actor>(link.host), task{[text] { throw std::runtime_error{text}; }});
+    // The host must first learn which request was in its handler, from the ping behind that
+    // request. CAF 1.x rejects the waiting messages only after this function, so a further ping
+    // waits for that.
+    ask_caf_actor(*link.system, ended, make_ping(), [link, text](const caf::message&) {
+      post(caf::actor_cast<caf::actor>(link.host),
+           task{[text] { throw std::runtime_error{text}; }});
+    });
   });
 
   // Requests wait until the actor has initialized itself, which its response to a ping shows.

@@ -395,7 +395,7 @@ void deployment::record_reported_gaps() {
             each->message.find(parent_of(file.path)) != std::string::npos)
           excuses_.withdraw_unnoticed(each->node, file.path);
     if (is_framework_restart(*each) && each->time <= unreadable_until_[each->node])
-      excuses_.add(each->node, loss_cause::disk);
+      record_unreadable_disk(each->node);
     if (is_framework_restart(*each))
       for (const auto& file : damage.unread_files[each->node])
         excuses_.add(each->node, loss_cause::disk, duration{}, file.path);
@@ -404,13 +404,20 @@ void deployment::record_reported_gaps() {
   }
 }
 
+/// The cluster could spare the disk when its reads began to fail. A drain may since have left the
+/// only copy of a group there.
+void deployment::record_unreadable_disk(const std::string& name) {
+  excuses_.add(name, loss_cause::disk);
+  damage.has_lost_majority |= !survives_loss_of(name);
+}
+
 void deployment::record_losses_at_start(sim::node& host) {
   const auto& name = host.name();
   const auto boot_id = host.disk().boot_id();
   const bool has_lost_power =
       std::exchange(boot_ids_.try_emplace(name, boot_id).first->second, boot_id) != boot_id;
   if (has_lost_power) excuses_.add(name, loss_cause::cache);
-  if (world_.now() < unreadable_until_[name]) excuses_.add(name, loss_cause::disk);
+  if (world_.now() < unreadable_until_[name]) record_unreadable_disk(name);
   const auto unread = std::exchange(damage.unread_files[name], {});
   for (const auto& each : unread) {
     excuses_.add(name, loss_cause::disk, duration{}, each.path);

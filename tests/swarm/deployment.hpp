@@ -175,6 +175,7 @@ class deployment {
   void repeat(duration period, const std::function<void()>& f);
   void supervise();
   bool try_spend_disk(const std::string& name, duration length);
+  void record_unreadable_disk(const std::string& name);
   void record_losses_at_start(sim::node& host);
   void record_reported_gaps();
   duration sync_interval_of(const std::string& service) const;

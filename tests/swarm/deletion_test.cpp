@@ -85,6 +85,14 @@ TEST_F(DeletedService, IsNamedByTheStatusUntilItsSettingsAndFilesAreGone) {
   EXPECT_EQ(add("c"), 1);
 }
 
+TEST_F(DeletedService, IsNoReasonToFallBackToTheLastGoodSettings) {
+  add_and_drop();
+  ASSERT_EQ(remove(), "");
+  run_for(2s);
+  node("a").restart();
+  EXPECT_FALSE(settings_of_node("a").plan().has_other_source);
+}
+
 TEST_F(DeletedService, StaysWhileANodeRunsItOrIsUnreachable) {
   EXPECT_THAT(remove("kv"), HasSubstr("a runs it"));
   EXPECT_THAT(remove("_metadata"), HasSubstr("no service"));

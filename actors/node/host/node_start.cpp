@@ -23,6 +23,14 @@ settings_source source_of(const start_plan& plan, const node_start::sources& fou
   return choose_source(metadata::facts_about_file(plan, found.view, node_id_of(found.own.name)));
 }
 
+/// Returns `settings` without the services that `view` has deleted. No program runs those, so their
+/// tables cannot be why a start fails, and a fallback would only repeat its crash.
+std::string without_deleted_services(std::string settings, const cluster_view& view) {
+  for (const auto& [name, version] : view.deleted_services)
+    if (!view.placements.contains(name)) settings = without_service(settings, name);
+  return settings;
+}
+
 /// Returns the address that a port keeps if its file moves it from `previous` to `wanted`, which
 /// are different. An empty text stands for a closed port.
 std::string withheld_address(const std::string& previous, const endpoint& wanted) {
@@ -156,7 +164,8 @@ void node_start::describe_node(const sources& found) {
 /// Chooses the source of the settings, and records the start.
 void node_start::choose(const sources& found) {
   if (found.storage != nullptr) {
-    last_good_settings_ = load_last_good_settings(*found.storage);
+    last_good_settings_ =
+        without_deleted_services(load_last_good_settings(*found.storage), found.view);
     previous_ = load_start_record(*found.storage);
   }
   // The start of another program says nothing about this one, which may be the fix.

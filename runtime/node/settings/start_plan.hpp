@@ -15,8 +15,7 @@ namespace understudy {
 
 struct cluster_view;
 
-/// The shared part of a node's own configuration file. After a failed start, the node's last good
-/// settings stand in for any file that differs from them.
+/// The shared part of a node's own configuration file.
 struct own_file {
   bool is_applied = false;  ///< The option `--apply-settings`.
   std::string origin = {};  ///< Names the settings in the log.

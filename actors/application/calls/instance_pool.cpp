@@ -39,6 +39,10 @@ void instance_pool::refresh(time_point now) {
       each.set_state(instance_state::starting, now);
     else
       each.set_state(instance_state::running, now);
+
+    // A congested link still delivers its heartbeats, only late, so nobody suspects the node.
+    const auto round_trip = node_.observed->speeds.of(each.node).round_trip;
+    each.is_too_far = each.node != node_.id && round_trip >= node_.timing.request_timeout;
     observed.push_back({each.node, each.state, each.health.ejected_until(), each.handled_calls});
   }
   node_.observed->instances.publish(actor_, std::move(observed));

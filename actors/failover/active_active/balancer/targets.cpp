@@ -37,7 +37,7 @@ target* target_table::choose(time_point now, random_source& random,
   // Admit one rank after the other, until there is a candidate. In panic mode, the ejected
   // instances are admitted from the start.
   const auto first_rank = is_in_panic(now) ? rank::ejected : rank::healthy;
-  for (const auto worst : {first_rank, rank::ejected, rank::draining}) {
+  for (const auto worst : {first_rank, rank::ejected, rank::draining, rank::too_far}) {
     // Collect the running instances of the admitted ranks, with their loads.
     candidates_.clear();
     for (std::size_t i = 0; i < targets_.size(); ++i) {
@@ -74,6 +74,7 @@ bool target_table::record_failure(target& failed, time_point now) {
 }
 
 target_table::rank target_table::rank_of(const target& candidate, time_point now) {
+  if (candidate.is_too_far) return rank::too_far;
   if (candidate.is_draining) return rank::draining;
   return candidate.health.is_ejected(now) ? rank::ejected : rank::healthy;
 }

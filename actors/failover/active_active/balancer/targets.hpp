@@ -4,10 +4,11 @@
 ///
 /// Only a running instance is chosen, in this order:
 ///
-/// 1. Instances that are neither ejected nor drained. If too few of them are left, the ejections
+/// 1. Instances that are in none of the groups below. If too few of them are left, the ejections
 ///    are ignored (panic mode; health.hpp).
 /// 2. Ejected instances.
 /// 3. Instances on nodes that an operator drains.
+/// 4. Instances whose replies would come too late.
 
 #include "actors/failover/active_active/balancer/balancing.hpp"
 #include "actors/failover/active_active/balancer/health.hpp"
@@ -30,6 +31,7 @@ struct target {
   instance_state state = instance_state::down;
   bool has_run = false;
   bool is_draining = false;
+  bool is_too_far = false;  ///< True if a round trip to the node outlasts a request.
   target_health health = {};
   recent_count handled_calls = {};
   load_ticket load = std::make_shared<char>();  ///< Each call in flight holds a copy.
@@ -56,7 +58,7 @@ class target_table {
 
  private:
   /// The better ranks come first.
-  enum class rank : unsigned char { healthy, ejected, draining };
+  enum class rank : unsigned char { healthy, ejected, draining, too_far };
 
   static rank rank_of(const target& candidate, time_point now);
   bool is_in_panic(time_point now) const;

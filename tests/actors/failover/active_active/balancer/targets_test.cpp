@@ -74,6 +74,13 @@ TEST_F(Targets, AreChosenLastWhileTheirNodeIsDrained) {
   EXPECT_EQ(chosen({{2}, {3}}), (set{1}));
 }
 
+TEST_F(Targets, AreChosenLastIfTheirRepliesWouldComeTooLate) {
+  at(2).is_too_far = true;
+  at(3).is_too_far = true;
+  EXPECT_EQ(chosen(), (set{1}));
+  EXPECT_EQ(chosen({{1}}), (set{2, 3}));
+}
+
 TEST_F(Targets, KeepTheirStateWhenNodesLeaveAndJoin) {
   table.set_nodes({{{2}, "b"}, {{3}, "c"}, {{4}, "d"}});
   EXPECT_EQ(table.find({1}), nullptr);

@@ -453,6 +453,44 @@ TEST(Findings, AProxyForwardsToAReplicaThatHearsIt) {
   EXPECT_TRUE(call.done());
 }
 
+// The heartbeats of b and c still arrive, and at most one of the two can be ejected.
+TEST(Findings, CallsAvoidInstancesWhoseRepliesWouldComeTooLate) {
+  auto plan = plan_for("abc", {{"service.kv", {}}});
+  plan.work = {"idempotent"};
+  deployment cluster{plan};
+  auto& world = cluster.world();
+  world.run_for(2s);
+  world.play({{fault{{}, lasting, fault_kind::slow_links, {"a"}, 4000}}});
+  world.run_for(30s);
+  for (int i = 0; i < 20; ++i) {
+    const auto call = cluster.client("a").call<Repeatable>(ref<echo>{});
+    world.run_for(100ms);
+    ASSERT_TRUE(call.done()) << "call " << i;
+  }
+}
+
+// Each replica repeated its status until the acknowledgement came. These repetitions alone filled
+// the links, so that the delay kept growing after the load had ended.
+TEST(Findings, NarrowLinksDrainAfterABurstOfWrites) {
+  for (const auto* pattern : {"'leader-leader'", "'leaderless'"}) {
+    SCOPED_TRACE(pattern);
+    deployment cluster{
+        plan_for("abc", {{"service.kv", {{"replication", pattern}, {"partitions", "13"}}}})};
+    auto& world = cluster.world();
+    world.run_for(5s);
+    world.play({{fault{{}, lasting, fault_kind::throttle, {}, 80'000}}});
+    for (int i = 0; i < 300; ++i) {
+      (void)call_kv(cluster.client(cluster.members().at(i % 3)), {"INCR", std::to_string(i)});
+      world.run_for(10ms);
+    }
+    world.run_for(30s);
+    const auto call =
+        call_kv(cluster.client("a"), {"INCR", "key"}, {.acknowledge = acknowledgement::quorum});
+    world.run_for(1s);
+    EXPECT_TRUE(call.done());
+  }
+}
+
 TEST(Findings, AMovedReplicaWithoutEntriesServesAgainAfterAPowerFailure) {
   auto plan =
       plan_for("abcde", {{"service.kv", {{"replication", "'leaderless'"}, {"replicas", "1"}}}});

@@ -133,10 +133,11 @@ void anti_entropy::tick() {
   peers_.expect_next_tick(interval);
 
   // A peer gets a status if there is news, and otherwise often enough to keep this replica
-  // reachable.
+  // reachable. On a congested link, repeating the news would only delay its acknowledgement.
   const auto silence_max = duration{self_.node().timing.heartbeat_timeout} / 3;
   for (auto& each : channels_) {
-    if (needs_status(each) || self_.now() - each.status_sent_at >= silence_max) send_status(each);
+    const bool has_news = needs_status(each) && !is_congested(each);
+    if (has_news || self_.now() - each.status_sent_at >= silence_max) send_status(each);
     each.entries.tick();
   }
 }
@@ -193,6 +194,12 @@ bool anti_entropy::needs_status(const channel& to) const {
   const bool peer_waits = to.status_requested || to.entries.needs_snapshot();
   const bool awaits_acks = announced_index_ > peers_.majority_index();
   return peer_waits || awaits_acks || needs_entries_from(to);
+}
+
+/// Returns true if the peer's acknowledgements lag behind by more than the whole history.
+bool anti_entropy::is_congested(const channel& to) const {
+  const auto acked = to.remote.acked_heartbeat;
+  return acked != 0 && history_.find(acked) == nullptr;
 }
 
 void anti_entropy::set_serving(bool serving) {

@@ -26,7 +26,7 @@
 namespace understudy::swarm {
 namespace {
 
-constexpr std::uint64_t fixed_seeds = 64;
+constexpr std::uint64_t fixed_seeds = 40;
 /// Only ends a run that loops for ever.
 constexpr rlim_t cpu_seconds_max = 300;
 

@@ -12,6 +12,7 @@
 #include "runtime/node/cluster/view_codec.hpp"
 #include "tests/support/record_counter.hpp"
 #include "tests/support/simulated_console.hpp"
+#include "tests/support/soak.hpp"
 
 #include <fmt/format.h>
 #include <gmock/gmock.h>
@@ -477,8 +478,9 @@ TEST_P(ThirtyNodesSweep, AllMovesEndAfterAJoinADeathAndAReturn) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Patterns, ThirtyNodesSweep,
-                         testing::Values(replication_pattern::leader_follower,
-                                         replication_pattern::leaderless));
+                         testing::ValuesIn(test::soak_variants<replication_pattern>(
+                             {replication_pattern::leader_follower},
+                             {replication_pattern::leaderless})));
 
 }  // namespace
 }  // namespace understudy

@@ -91,8 +91,10 @@ struct HttpClientLimits : testing::TestWithParam<unsigned> {
   /// Sends a request on a new connection, which stays open.
   const raw_http& send(const std::string& name, const std::string& path) {
     const auto& client = clients.emplace_back(server->port());
+    // The refusal of a stream lacks the ending that get() waits for, so let the server close.
+    const auto* connection = path == "/stream" ? "close" : "keep-alive";
     client.send("GET " + path + " HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " +
-                secret_of(name) + "\r\n\r\n");
+                secret_of(name) + "\r\nConnection: " + connection + "\r\n\r\n");
     return client;
   }
   std::string get(const std::string& name, const std::string& path = "/") {

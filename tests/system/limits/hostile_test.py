@@ -470,9 +470,11 @@ def local_commands(cluster):
 
 
 def connect_until_refused(cluster, connect, operator):
+    """Gives up far beyond the node's limit. A slow offender is never refused at the HTTP port, where its idle connections make room."""
     def run():
-        while not (reply := connect()).startswith("-"):
-            pass
+        for _ in range(500):
+            if (reply := connect()).startswith("-"):
+                break
         return reply
     yield in_parallel(4, run)
     cluster.insist("the operator to get in", operator)

@@ -69,15 +69,17 @@ speed_monitor::speed_monitor(const node_context& node)
                                            "Recent mean duration of this node's syncs")),
       tick_due_(node.ports.clock->now()) {}
 
+/// Returns the longest recent delay of the event loop. The lateness of the pending tick counts too,
+/// because after a pause, heartbeats may be handled before that tick has measured the pause.
+duration speed_monitor::loop_delay() const {
+  return std::max(std::ranges::max(loop_delays_), node_.ports.clock->now() - tick_due_);
+}
+
 /// Returns the part of a round trip that this node's own load can explain: the backlog of its
-/// links, and the delay of its event loop.
-///
-/// The loop's delay counts four times, because a frame waits for the loop repeatedly: to be read,
-/// handled and written. The lateness of the pending tick counts too, because after a pause,
-/// heartbeats may be handled before that tick has measured the pause.
+/// links, and the delay of its event loop. That delay counts four times, because a frame waits for
+/// the loop repeatedly: to be read, handled and written.
 duration speed_monitor::own_delay() const {
-  return traffic_.backlog() +
-         4 * std::max(std::ranges::max(loop_delays_), node_.ports.clock->now() - tick_due_);
+  return traffic_.backlog() + 4 * loop_delay();
 }
 
 void speed_monitor::write(node_id to, message::Heartbeat::Times::Builder out) const {
@@ -132,6 +134,8 @@ void speed_monitor::on_heartbeat(const peer& from, message::Heartbeat::Reader he
 
   // Measure the round trip. The first echo may refer to the clock of this node's previous process.
   if (!continues || times.getEcho() == 0) return;
+  // A heartbeat that has waited out a pause of this node says nothing about the link.
+  if (loop_delay() >= node_.timing.heartbeat_timeout) return;
   const auto round_trip =
       static_cast<std::int32_t>(wrapped_micros(now.time_since_epoch()) - times.getEcho()) * 1us;
   other.link.add(round_trip, own_delay() + times.getOwnDelay() * 1us, lost);

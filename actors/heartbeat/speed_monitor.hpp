@@ -41,6 +41,7 @@ class speed_monitor {
     metrics::gauge round_trip_gauge;
   };
 
+  duration loop_delay() const;
   duration own_delay() const;
   bool evaluate();
   void report_busy_disks();

@@ -469,6 +469,20 @@ TEST(Findings, CallsAvoidInstancesWhoseRepliesWouldComeTooLate) {
   }
 }
 
+TEST(Findings, ANodeDoesNotTakeItsOwnPauseForTheRoundTripOfItsLinks) {
+  deployment cluster{plan_for("abc", {{"service.kv", {}}})};
+  auto& world = cluster.world();
+  world.run_for(10s);
+  world.node("a").pause();
+  world.run_for(20s);
+  world.node("a").resume();
+  for (int i = 0; i < 20; ++i) {
+    world.run_for(100ms);
+    const auto& speeds = world.node("a").context()->observed->speeds;
+    ASSERT_LT(speeds.of(node_id_of("b")).round_trip / 1ms, 1000);
+  }
+}
+
 // Each replica repeated its status until the acknowledgement came. These repetitions alone filled
 // the links, so that the delay kept growing after the load had ended.
 TEST(Findings, NarrowLinksDrainAfterABurstOfWrites) {
@@ -489,6 +503,23 @@ TEST(Findings, NarrowLinksDrainAfterABurstOfWrites) {
     world.run_for(1s);
     EXPECT_TRUE(call.done());
   }
+}
+
+// Reads keep the replicas awake without news, so their last acknowledgements become very old.
+TEST(Findings, ALongHeartbeatTimeoutDoesNotDelayAcknowledgements) {
+  deployment cluster{plan_for("abc", {{"timing", {{"heartbeat_timeout_ms", "12000"}}},
+                                      {"service.kv", {{"replication", "'leader-leader'"}}}})};
+  auto& world = cluster.world();
+  world.run_for(5s);
+  for (int i = 0; i < 30; ++i) {
+    for (const auto& each : cluster.members()) (void)call_kv(cluster.client(each), {"GET", "key"});
+    world.run_for(100ms);
+  }
+  (void)call_kv(cluster.client("a"), {"INCR", "key"}, {.acknowledge = acknowledgement::async});
+  world.run_for(700ms);
+  const auto health = cluster.console().health();
+  for (const auto& each : health.services.at(0).partitions.at(0).replicas)
+    EXPECT_EQ(each.lag_entries, 0u);
 }
 
 TEST(Findings, AMovedReplicaWithoutEntriesServesAgainAfterAPowerFailure) {

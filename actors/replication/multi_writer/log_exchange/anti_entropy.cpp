@@ -18,6 +18,8 @@ namespace {
 constexpr std::uint64_t quiesce_after_heartbeats = 2 * entry_sender::relay_after_heartbeats;
 /// See should_offer_snapshot().
 constexpr int offer_timeout_heartbeats = 50;
+/// See pause_between_news().
+constexpr int congested_pause_heartbeats = 8;
 /// Bounds the status queries that queue up on the link to a slow peer.
 constexpr unsigned rounds_in_flight_max = 4;
 /// A small entry that frees space needs less room than this.
@@ -133,11 +135,12 @@ void anti_entropy::tick() {
   peers_.expect_next_tick(interval);
 
   // A peer gets a status if there is news, and otherwise often enough to keep this replica
-  // reachable. On a congested link, repeating the news would only delay its acknowledgement.
+  // reachable.
   const auto silence_max = duration{self_.node().timing.heartbeat_timeout} / 3;
   for (auto& each : channels_) {
-    const bool has_news = needs_status(each) && !is_congested(each);
-    if (has_news || self_.now() - each.status_sent_at >= silence_max) send_status(each);
+    const auto silence = self_.now() - each.status_sent_at;
+    const bool is_news_due = needs_status(each) && silence >= pause_between_news(each);
+    if (is_news_due || silence >= silence_max) send_status(each);
     each.entries.tick();
   }
 }
@@ -196,10 +199,13 @@ bool anti_entropy::needs_status(const channel& to) const {
   return peer_waits || awaits_acks || needs_entries_from(to);
 }
 
-/// Returns true if the peer's acknowledgements lag behind by more than the whole history.
-bool anti_entropy::is_congested(const channel& to) const {
+/// News usually goes out with each heartbeat. If the peer's acknowledgements lag behind by more
+/// than the whole history, the link is probably congested, and such repetitions would keep it so.
+duration anti_entropy::pause_between_news(const channel& to) const {
   const auto acked = to.remote.acked_heartbeat;
-  return acked != 0 && history_.find(acked) == nullptr;
+  const bool is_congested = acked != 0 && history_.find(acked) == nullptr;
+  if (!is_congested) return {};
+  return congested_pause_heartbeats * self_.node().timing.leader_heartbeat;
 }
 
 void anti_entropy::set_serving(bool serving) {

@@ -105,7 +105,7 @@ class anti_entropy {
   void record_heartbeat();
   bool can_quiesce() const;
   bool needs_status(const channel& to) const;
-  bool is_congested(const channel& to) const;
+  duration pause_between_news(const channel& to) const;
   /// Sets a flag of the status, and tells all peers if it has changed.
   void announce(bool& flag, bool value);
   void send_status(channel& to);

@@ -24,13 +24,13 @@ Export::Ending record_attempt(actor_ledger& ledger, Export::Reader sent, const s
   const auto turn = ++ledger.turn_count;
   if (!trace.first_turn) trace.first_turn = turn;
 
-  using enum Export::Ending;
+  using Ending = Export::Ending;
   const auto ending = sent.getEnding();
-  const bool fails_once =
-      ending == UNAVAILABLE_ONCE || ending == THROW_ONCE || ending == ABORT_ONCE;
+  const bool fails_once = ending == Ending::UNAVAILABLE_ONCE || ending == Ending::THROW_ONCE ||
+                          ending == Ending::ABORT_ONCE;
   if (fails_once && trace.attempts == 1) return ending;
   trace.concluding_turn = std::min(trace.concluding_turn, turn);
-  return fails_once ? SUCCEED : ending;
+  return fails_once ? Ending::SUCCEED : ending;
 }
 
 struct mirror : effect {
@@ -120,14 +120,14 @@ void export_trial::start_storm() {
 
 void export_trial::send_random() {
   if (cluster_.reachable().empty()) return;
-  using enum Export::Ending;
+  using Ending = Export::Ending;
   const auto key = one_of(random_, exporter_keys);
   const auto target = static_cast<Export::Target>(random_.between(0, 3));
   // Each exception replaces the actor after a growing delay.
-  const auto ending =
-      random_.bernoulli(0.03)
-          ? THROW_ONCE
-          : one_of<Export::Ending>(random_, {SUCCEED, REJECT, UNAVAILABLE_ONCE, SLOW});
+  const auto ending = random_.bernoulli(0.03)
+                          ? Ending::THROW_ONCE
+                          : one_of<Ending>(random_, {Ending::SUCCEED, Ending::REJECT,
+                                                     Ending::UNAVAILABLE_ONCE, Ending::SLOW});
   send(key, target, ending);
 }
 

@@ -105,12 +105,22 @@ inline cluster_options faulty_cluster(replication_pattern replication) {
           .conflicts = conflict_policy::siblings};
 }
 
+/// Returns `options` with a retention so long that no jump of a clock makes a snapshot due by age.
+inline cluster_options without_aging(cluster_options options) {
+  options.configure = [](cluster_config& config) {
+    config.log.retain_for = std::chrono::days{3650};
+  };
+  return options;
+}
+
 /// Runs the workload under the fault plan, heals the cluster and collects the history.
 class runner {
  public:
   /// `filler_bytes` is the size of the filler write of each round. With 0, no log is compacted.
   runner(const cluster_options& options, std::size_t filler_bytes)
-      : cluster_(options, list_service), random_(options.seed), filler_bytes_(filler_bytes) {
+      : cluster_(filler_bytes > 0 ? options : without_aging(options), list_service),
+        random_(options.seed),
+        filler_bytes_(filler_bytes) {
     journal_directory_ =
         "lists" + std::string{traits_of(options.replication).directory_suffix} + "/losses";
     history_.logs_are_compacted = filler_bytes > 0;

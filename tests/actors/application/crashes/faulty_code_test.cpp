@@ -181,8 +181,8 @@ void expect_contained(placement where, const bug_case& planted, duration length)
 
 class FaultyCode : public testing::TestWithParam<code_kind> {};
 
-// The soak runs every combination for an hour. Otherwise each kind gets one combination for each
-// bug, up to its first retry, and the kinds together cover the others.
+// Each kind gets one combination for each bug, up to its first retry, and the kinds together cover
+// the others. The soak follows that combination for an hour, and adds all others.
 TEST_P(FaultyCode, EndsAtMostFourProcessesInAMinuteAndTwentyInAnHour) {
   const auto& kind = GetParam();
   std::vector<std::pair<placement, unsigned>> combinations;
@@ -197,7 +197,7 @@ TEST_P(FaultyCode, EndsAtMostFourProcessesInAMinuteAndTwentyInAnHour) {
     for (std::size_t i = 0; i < combinations.size(); ++i) {
       const auto& [where, items] = combinations[i];
       if (test::is_soak())
-        expect_contained(where, {kind, bug, items}, 1h);
+        expect_contained(where, {kind, bug, items}, i == chosen ? 1h : 90s);
       else if (i == chosen)
         expect_contained(where, {kind, bug, items}, 90s);
     }

@@ -112,7 +112,7 @@ fuzz_target(capnp
 fuzz_target(http
             SOURCES tests/fuzz/http_fuzz.cpp LINK us_live
             PRODUCT runtime/live/net/http/request_parser.cpp runtime/core/transport/message.cpp runtime/core/transport/kj_support.cpp
-                    runtime/core/json/json_encoder.cpp
+                    runtime/core/json/json_decoder.cpp runtime/core/json/json_document.cpp runtime/core/json/json_encoder.cpp
             SCHEMAS messages/http
             LIBRARIES -lcapnp -lkj-http -lkj-async -lkj -lfmt)
 fuzz_target(dns

@@ -93,7 +93,8 @@ class EntityProcesses : public testing::Test {
         [&] {
           for (const auto& node : cluster_.nodes())
             if (const int code = cluster_.wait_for_exit(node, 0ms); code != -1000) {
-              EXPECT_EQ(code, -SIGABRT);
+              // On a slow machine, the node exits before it has printed its stack.
+              EXPECT_THAT(code, testing::AnyOf(-SIGABRT, 128 + SIGABRT));
               ++crashes;
               cluster_.start(node);
             }

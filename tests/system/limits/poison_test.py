@@ -56,7 +56,9 @@ class FragileCluster(Cluster):
 
     def restart_ended(self):
         for node in self.ended():
-            self.exit_codes.append(self.processes[node].returncode)
+            code = self.processes[node].returncode
+            # On a slow machine, a node that aborts a handler exits before the signal has ended it.
+            self.exit_codes.append(-signal.SIGABRT if code == 128 + signal.SIGABRT else code)
             self.start(node)
 
     def repeat_until_parked(self, receiver, keys, **fields):

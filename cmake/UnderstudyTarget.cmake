@@ -75,11 +75,13 @@ function(understudy_compile_options target)
   if(UNDERSTUDY_SANITIZE)
     target_compile_options(${target} PRIVATE -fsanitize=${UNDERSTUDY_SANITIZE}
                            -fno-omit-frame-pointer -fno-sanitize-recover=all)
-    # Clang 14 cannot compile a coroutine with UBSan's check of function types. Only programs and tests have coroutines.
-    get_target_property(type ${target} TYPE)
-    if(type STREQUAL EXECUTABLE AND UNDERSTUDY_SANITIZE MATCHES undefined)
-      target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:Clang>:-fno-sanitize=function
-                             -fsanitize-ignorelist=${CMAKE_CURRENT_FUNCTION_LIST_DIR}/ubsan-ignorelist.txt>)
+    if(UNDERSTUDY_SANITIZE MATCHES undefined AND CMAKE_CXX_COMPILER_ID STREQUAL Clang)
+      # Clang 14 cannot compile a coroutine with UBSan's check of function types. Only programs and tests have coroutines.
+      get_target_property(type ${target} TYPE)
+      if(type STREQUAL EXECUTABLE)
+        target_compile_options(${target} PRIVATE -fno-sanitize=function)
+      endif()
+      target_compile_options(${target} PRIVATE -fsanitize-ignorelist=${CMAKE_CURRENT_FUNCTION_LIST_DIR}/ubsan-ignorelist.txt)
     endif()
   endif()
 endfunction()

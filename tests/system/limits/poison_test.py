@@ -61,6 +61,14 @@ class FragileCluster(Cluster):
             self.exit_codes.append(-signal.SIGABRT if code == 128 + signal.SIGABRT else code)
             self.start(node)
 
+    def await_exits(self, count):
+        """Returns the exit codes once there are at least `count`. The peers park a request while its node still prints its stack."""
+        def has_enough():
+            self.restart_ended()
+            return len(self.exit_codes) >= count
+        wait_for("the end of the crashed processes", has_enough)
+        return self.exit_codes
+
     def repeat_until_parked(self, receiver, keys, **fields):
         """Sends a request for each key through the nodes in turn, each until it is rejected as parked."""
         for i, key in enumerate(keys):
@@ -120,16 +128,16 @@ class PoisonRequests(unittest.TestCase):
                                       ("leader-follower", SINGLETON)):
             with self.subTest(replication=replication, receiver=receiver), FragileCluster(replication) as cluster:
                 cluster.repeat_until_parked(receiver, "x" * 24, bug="division")
-                self.assertEqual(len(cluster.exit_codes), 1)
+                self.assertEqual(len(cluster.await_exits(1)), 1)
                 cluster.repeat_until_parked(receiver, map(str, range(24)), bug="division")
-                self.assertEqual(len(cluster.exit_codes), 2)
+                self.assertEqual(len(cluster.await_exits(2)), 2)
                 self.assertNotEqual(cluster.provoke("a", receiver, "y", BOB).get("reason"), "parked")
 
     def test_a_crash_on_another_thread_counts_against_its_request(self):
         with FragileCluster() as cluster:
             for count, (receiver, place) in enumerate(((SINGLETON, "job"), (CAF_ACTOR, "handler"), (RECORD, "keyFunction")), 1):
                 cluster.repeat_until_parked(receiver, "x" * 6, bug="overflow", place=place)
-                self.assertEqual(cluster.exit_codes, [-signal.SIGSEGV] * count)
+                self.assertEqual(cluster.await_exits(count), [-signal.SIGSEGV] * count)
                 cluster.wait_until_ready()
 
     def test_a_connection_is_parked_by_its_address(self):
@@ -154,7 +162,7 @@ class PoisonRequests(unittest.TestCase):
                                                               for line in cluster.status().splitlines()))
                 wait_for("the abort", cluster.ended)
                 cluster.repeat_until_parked(ENTITY, "x" * len(nodes), bug="loop")
-                self.assertEqual(cluster.exit_codes, [-signal.SIGABRT])
+                self.assertEqual(cluster.await_exits(1), [-signal.SIGABRT])
                 self.assertRegex("".join(map(cluster.output, nodes)), r"#\d+ understudy::fragile::strike")
 
     def test_a_handler_that_allocates_without_end_is_aborted_before_the_kernel_kills_its_node(self):
@@ -169,7 +177,7 @@ class PoisonRequests(unittest.TestCase):
             cluster.start("a", wrapper=["sh", "-c", 'echo $$ >"$0" && exec "$@"', group / "cgroup.procs"])
             cluster.wait_until_healthy("a")
             cluster.repeat_until_parked(ENTITY, "x", bug="leak")
-            self.assertEqual(cluster.exit_codes, [-signal.SIGABRT])
+            self.assertEqual(cluster.await_exits(1), [-signal.SIGABRT])
             self.assertIn("(it used up the memory)", cluster.status())
             self.assertRegex(cluster.output("a"), r"#\d+ understudy::fragile::strike")
 
@@ -189,14 +197,14 @@ class PoisonRequests(unittest.TestCase):
     def test_an_end_user_is_a_caller_of_its_own(self):
         with FragileCluster(nodes="a") as cluster:
             cluster.repeat_until_parked(ENTITY, "xyz", bug="division", end_user="mallory")
-            self.assertEqual(len(cluster.exit_codes), 2)
+            self.assertEqual(len(cluster.await_exits(2)), 2)
             self.assertTrue(cluster.serves("a", ENTITY, "z", end_user="alice"))
 
     def test_a_client_that_moves_on_hangs_no_second_writer(self):
         with FragileCluster("leader-leader") as cluster:
             cluster.provoke("c", ENTITY, bug="loop")
             cluster.repeat_until_parked(ENTITY, "xxx", bug="loop")
-            self.assertEqual(cluster.exit_codes, [-signal.SIGABRT])
+            self.assertEqual(cluster.await_exits(1), [-signal.SIGABRT])
 
     def test_an_unlinked_caf_actor_does_not_outlast_sigterm(self):
         with FragileCluster(nodes="a") as cluster:

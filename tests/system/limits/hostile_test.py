@@ -470,25 +470,29 @@ def local_commands(cluster):
 
 
 def connect_until_refused(cluster, connect, operator):
-    """Gives up far beyond the node's limit. A slow offender is never refused at the HTTP port, where its idle connections make room."""
+    """Gives up far beyond the node's limit. Returns whether a connection was refused."""
     def run():
         for _ in range(500):
             if (reply := connect()).startswith("-"):
                 break
         return reply
-    yield in_parallel(4, run)
+    replies = in_parallel(4, run)
+    yield replies
     cluster.insist("the operator to get in", operator)
+    return any(map(is_error, replies))
 
 
 @case
 def redis_connections(cluster):
     yield
-    yield from connect_until_refused(cluster, lambda: cluster.redis("peek").login,
-                                     lambda: cluster.redis("ann").login)
+    is_refused = yield from connect_until_refused(cluster, lambda: cluster.redis("peek").login,
+                                                  lambda: cluster.redis("ann").login)
+    assert is_refused, "the node has accepted all connections of one user"
 
 
 @case
 def http_connections(cluster):
+    """A slow offender is never refused, because its idle connections make room."""
     yield
     yield from connect_until_refused(cluster, lambda: cluster.http("peek").start("/api/v1/services").read(),
                                      lambda: cluster.fetch(cluster.target, "/api/v1/status"))

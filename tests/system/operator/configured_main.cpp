@@ -10,7 +10,6 @@
 
 #include "tests/support/record_counter.hpp"
 
-#include <csignal>
 #include <cstdlib>
 #include <fstream>
 #include <stdexcept>
@@ -34,7 +33,7 @@ void read_store(const understudy::toml_reader& file, const understudy::cluster_c
 struct pool : understudy::actor {
   understudy::coroutine<> start() {
     if (is_bad_release) throw std::runtime_error{"the release has a bug"};
-    if (settings.workers == 0) std::raise(SIGFPE);
+    if (settings.workers == 0) std::abort();  // A sanitizer would report any other signal.
     if (settings.workers < 0) throw std::runtime_error{"the pool has no workers"};
     if (settings.workers == 10) co_await after(std::chrono::hours{1});
   }

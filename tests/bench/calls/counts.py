@@ -88,10 +88,12 @@ def node_with_stopped_clocks(program):
                                      "--instr-atstart=no", "--compress-strings=no", "--callgrind-out-file=profile",
                                      f"--vgdb-prefix={cluster.directory}/vgdb"])
         cluster.wait_until_ready()
+        # The clocks stop in a second. A time that the node has already passed would turn them back.
         for clock in (time.CLOCK_REALTIME, time.CLOCK_MONOTONIC, time.CLOCK_BOOTTIME):
-            times_ns[clock] = time.clock_gettime_ns(clock)
+            times_ns[clock] = time.clock_gettime_ns(clock) + 10**9
         with open(stop_times, "r+b") as file:  # Must not truncate the file, which the node has mapped.
             file.write(struct.pack("8q", *times_ns))
+        time.sleep(1)
         tell_callgrind(cluster, "instrumentation", "on")
         yield cluster
 

@@ -74,8 +74,9 @@ class settings_agent final : public node_actor {
     tick();
     dispatch_table table{
         {on<message::SettingsProblem>([this](auto, const understudy::sender& from) {
-          if (node().view()->find(from.node) != nullptr) problems_heard_at_[from.node] = now();
-        })}};
+           if (node().view()->find(from.node) != nullptr) problems_heard_at_[from.node] = now();
+         }),
+         on<message::LeaderChanged>([](auto, const auto&) {})}};  // The next snapshot shows it.
     return serve(std::move(table), {[this](const view_changed&) { check(); }});
   }
 
@@ -148,9 +149,18 @@ class settings_agent final : public node_actor {
     if (election == election_state::has_leader) has_seen_leader_ = true;
     if (election != election_state::lacks_leader) leaderless_since_ = now();
     if (now() - leaderless_since_ >= usual_start_time) has_failed_election_ = true;
+    if (!has_seen_leader_ && snapshot.metadata) wake_metadata_proxy(*snapshot.cluster);
     if (has_started() && has_seen_leader_) store_settings_as_good();
     store_record();
     check();
+  }
+
+  /// A node without a replica of the metadata group has a proxy, which looks for the leader only
+  /// when a client asks.
+  void wake_metadata_proxy(const cluster_view& view) {
+    if (std::ranges::count(view.replicas_of(metadata_group_name, 0), node().id) > 0) return;
+    (void)send_frame<message::WatchLeader>({node().id, replica_key(metadata_group_name)}, {},
+                                           [](auto) {});
   }
 
   bool lacks_first_leader() const { return has_failed_election_ && !has_seen_leader_; }

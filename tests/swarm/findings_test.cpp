@@ -1,5 +1,6 @@
 // The shrunk plans of earlier findings. A seed draws another plan whenever the generator changes,
 // so each plan is written out, and runs with a few seeds for the timing.
+#include "runtime/node/settings/start_record.hpp"
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/deployment.hpp"
 #include "tests/swarm/probes.hpp"
@@ -520,6 +521,30 @@ TEST(Findings, ALongHeartbeatTimeoutDoesNotDelayAcknowledgements) {
   const auto health = cluster.console().health();
   for (const auto& each : health.services.at(0).partitions.at(0).replicas)
     EXPECT_EQ(each.lag_entries, 0u);
+}
+
+// Two of the five nodes have no replica of the metadata group. They waited in vain to see its
+// leader, and a later fallback brought back settings that had long been replaced.
+TEST(Findings, EachNodeRecordsItsLastGoodSettings) {
+  auto plan = plan_for("abcde", {{"service.kv", {}}});
+  deployment cluster{plan};
+  auto& world = cluster.world();
+  world.run_for(5s);
+  plan.file.shared["log"]["retain_seconds"] = "7";
+  const auto apply = [&](auto command) {
+    auto settings = command.initUpdateShared().initSettings();
+    settings.setText(plan.file.parse()->file_settings());
+    settings.setVersion(cluster.view()->settings.version);
+  };
+  ASSERT_EQ(cluster.console().command(apply), "");
+  world.run_for(1s);
+  for (const auto& each : cluster.members()) {
+    world.node(each).restart();
+    world.run_for(3s);
+    EXPECT_THAT(load_last_good_settings(*world.node(each).context()->ports.disk),
+                testing::HasSubstr("retain_seconds"))
+        << each;
+  }
 }
 
 TEST(Findings, AMovedReplicaWithoutEntriesServesAgainAfterAPowerFailure) {

@@ -61,6 +61,8 @@ election_state assess_election(const node_snapshot& snapshot) {
   opened_frame opened{*snapshot.metadata};
   const auto status = opened.body<message::ServiceStatus>();
   if (status.getLeader().size() > 0) return election_state::has_leader;
+  // A proxy cannot tell a failed election from a cut link, or from lost data at the replicas.
+  if (status.getRole() == message::Role::PROXY) return election_state::cannot_tell;
 
   const auto is_running = [&](node_id each) {
     const auto found = std::ranges::find(snapshot.peers, each, &node_status::node);

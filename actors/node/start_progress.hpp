@@ -35,7 +35,8 @@ enum class election_state {
   cannot_tell
 };
 
-/// Returns the state of the metadata group, as its local replica or proxy sees it.
+/// Returns the state of the metadata group. Only a node with a replica of the group can tell that
+/// it lacks a leader.
 election_state assess_election(const node_snapshot& snapshot);
 
 }  // namespace understudy

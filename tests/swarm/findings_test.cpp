@@ -523,6 +523,18 @@ TEST(Findings, ALongHeartbeatTimeoutDoesNotDelayAcknowledgements) {
     EXPECT_EQ(each.lag_entries, 0u);
 }
 
+/// Changes a shared setting that each node takes up at its next start.
+void store_retention(deployment& cluster, cluster_file file, int seconds) {
+  file.shared["log"]["retain_seconds"] = std::to_string(seconds);
+  const auto apply = [&](auto command) {
+    auto settings = command.initUpdateShared().initSettings();
+    settings.setText(file.parse()->file_settings());
+    settings.setVersion(cluster.view()->settings.version);
+  };
+  ASSERT_EQ(cluster.console().command(apply), "");
+  cluster.world().run_for(1s);
+}
+
 // Two of the five nodes have no replica of the metadata group. They waited in vain to see its
 // leader, and a later fallback brought back settings that had long been replaced.
 TEST(Findings, EachNodeRecordsItsLastGoodSettings) {
@@ -530,14 +542,7 @@ TEST(Findings, EachNodeRecordsItsLastGoodSettings) {
   deployment cluster{plan};
   auto& world = cluster.world();
   world.run_for(5s);
-  plan.file.shared["log"]["retain_seconds"] = "7";
-  const auto apply = [&](auto command) {
-    auto settings = command.initUpdateShared().initSettings();
-    settings.setText(plan.file.parse()->file_settings());
-    settings.setVersion(cluster.view()->settings.version);
-  };
-  ASSERT_EQ(cluster.console().command(apply), "");
-  world.run_for(1s);
+  store_retention(cluster, plan.file, 7);
   for (const auto& each : cluster.members()) {
     world.node(each).restart();
     world.run_for(3s);
@@ -545,6 +550,36 @@ TEST(Findings, EachNodeRecordsItsLastGoodSettings) {
                 testing::HasSubstr("retain_seconds"))
         << each;
   }
+}
+
+// The metadata replicas a, b and c cannot reach each other. Node d saw all three run without a
+// leader, and blamed its new settings.
+TEST(Findings, ANodeWithoutAMetadataReplicaReportsNoFailedElection) {
+  auto plan = plan_for("abcde", {{"service.kv", {}}});
+  deployment cluster{plan};
+  auto& world = cluster.world();
+  world.run_for(5s);
+  store_retention(cluster, plan.file, 7);
+
+  const names replicas{"a", "b", "c"};
+  for (const auto& from : replicas) {
+    ASSERT_TRUE(
+        cluster.view()->find_assignment(metadata_group_name, 0)->has_replica(node_id_of(from)));
+    for (const auto& to : replicas)
+      if (from != to) world.network().cut(from, to);
+  }
+  world.run_for(5s);
+
+  auto& node = world.node("d");
+  node.restart();
+  world.run_for(30s);
+  EXPECT_EQ(node.context()->access.settings->plan().source, settings_source::stored);
+  EXPECT_EQ(load_start_record(*node.context()->ports.disk).value().error, "");
+
+  world.network().heal();
+  world.run_for(10s);
+  EXPECT_THAT(load_last_good_settings(*node.context()->ports.disk),
+              testing::HasSubstr("retain_seconds"));
 }
 
 TEST(Findings, AMovedReplicaWithoutEntriesServesAgainAfterAPowerFailure) {

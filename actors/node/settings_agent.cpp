@@ -1,7 +1,7 @@
 // The agent does two things side by side:
 //
-// 1. watch_start() asks the admin actor for snapshots until the start has succeeded and a leader is
-//    known, and keeps the record of the start up to date.
+// 1. watch_start() asks the admin actor for snapshots until the start has succeeded, and keeps the
+//    record of the start up to date.
 // 2. check() runs after each new view and once per second, and takes the step that
 //    next_file_action() returns. It keeps no plan.
 //
@@ -11,7 +11,6 @@
 
 #include "actors/cluster/metadata/settings_rules.hpp"
 #include "actors/node/start_progress.hpp"
-#include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -35,8 +34,7 @@ namespace {
 // These times follow no timing profile, because the profile may be the setting that is wrong.
 constexpr duration file_check_interval = std::chrono::seconds{1};
 constexpr duration start_poll_interval = std::chrono::milliseconds{50};
-/// How long the first election or the start of the actors may take before that counts as a problem.
-/// Each profile elects a leader in a part of that time.
+/// How long the start of the actors may take before that counts as a problem.
 constexpr duration usual_start_time = std::chrono::seconds{5};
 /// How long the report of another node's problem counts, so that two reports may be lost.
 constexpr duration problem_lifetime = 3 * file_check_interval;
@@ -74,9 +72,8 @@ class settings_agent final : public node_actor {
     tick();
     dispatch_table table{
         {on<message::SettingsProblem>([this](auto, const understudy::sender& from) {
-           if (node().view()->find(from.node) != nullptr) problems_heard_at_[from.node] = now();
-         }),
-         on<message::LeaderChanged>([](auto, const auto&) {})}};  // The next snapshot shows it.
+          if (node().view()->find(from.node) != nullptr) problems_heard_at_[from.node] = now();
+        })}};
     return serve(std::move(table), {[this](const view_changed&) { check(); }});
   }
 
@@ -102,10 +99,10 @@ class settings_agent final : public node_actor {
 
   // -- The start
 
-  /// Takes snapshots until the start has succeeded, the node has seen a leader, and its file is
-  /// committed. An actor may begin to fail while the commit waits for a majority.
+  /// Takes snapshots until the start has succeeded and the node's file is committed. An actor may
+  /// begin to fail while the commit waits for a majority.
   void watch_start() {
-    if (has_started() && has_seen_leader_ && settings().step != file_action::commit) return;
+    if (has_started() && settings().step != file_action::commit) return;
     // A start that takes long is no longer urgent, and a snapshot asks each replica.
     const bool is_urgent = now() - started_at_ < usual_start_time;
     after(is_urgent ? start_poll_interval : file_check_interval, [this] { watch_start(); });
@@ -121,13 +118,11 @@ class settings_agent final : public node_actor {
 
   bool are_actors_overdue() const {
     return progress_.state == start_progress::phase::starting_actors &&
-           now() - opened_at_ >= usual_start_time;
+           now() - actors_due_since_ >= usual_start_time;
   }
 
-  /// Returns true if the actors do not start, and no missing majority explains that.
   bool is_start_stuck() const {
-    return progress_.state == start_progress::phase::failing ||
-           (are_actors_overdue() && has_seen_leader_);
+    return progress_.state == start_progress::phase::failing || are_actors_overdue();
   }
 
   /// Returns true if an actor fails on a node that has run before, but never well with this build
@@ -139,43 +134,23 @@ class settings_agent final : public node_actor {
 
   void on_snapshot(const node_snapshot& snapshot) {
     using phase = start_progress::phase;
-    if (progress_.state == phase::opening) opened_at_ = now();
+    // An actor may call a service at its start, which needs open replicas and a majority.
+    if (progress_.state == phase::opening || !hears_majority(snapshot)) actors_due_since_ = now();
     progress_ = assess_start(node(), snapshot, settings().started().services, actors_);
     // An actor that waits for a new service would wait for the rollout, which waits for this node.
     if (progress_.has_new_service && are_actors_overdue()) progress_.state = phase::started;
-    if (has_started()) has_ever_started_ = true;
-
-    const auto election = assess_election(snapshot);
-    if (election == election_state::has_leader) has_seen_leader_ = true;
-    if (election != election_state::lacks_leader) leaderless_since_ = now();
-    if (now() - leaderless_since_ >= usual_start_time) has_failed_election_ = true;
-    if (!has_seen_leader_ && snapshot.metadata) wake_metadata_proxy(*snapshot.cluster);
-    if (has_started() && has_seen_leader_) store_settings_as_good();
+    if (has_started() && !std::exchange(has_ever_started_, true)) store_settings_as_good();
     store_record();
     check();
   }
 
-  /// A node without a replica of the metadata group has a proxy, which looks for the leader only
-  /// when a client asks.
-  void wake_metadata_proxy(const cluster_view& view) {
-    if (std::ranges::count(view.replicas_of(metadata_group_name, 0), node().id) > 0) return;
-    (void)send_frame<message::WatchLeader>({node().id, replica_key(metadata_group_name)}, {},
-                                           [](auto) {});
-  }
-
-  bool lacks_first_leader() const { return has_failed_election_ && !has_seen_leader_; }
-
   /// Returns the record that describes the start so far.
   start_record current_record() const {
     auto record = plan().record;
-    if (lacks_first_leader()) {
-      record.is_proven = false;
-      record.error = "a majority of the nodes ran, but elected no leader";
-    } else if (has_ever_started_) {
+    if (has_ever_started_)
       record.is_proven = true;
-    } else if (is_start_stuck() && !record.is_proven) {
+    else if (is_start_stuck() && !record.is_proven)
       record.error = progress_.obstacle;
-    }
     return record;
   }
 
@@ -205,8 +180,7 @@ class settings_agent final : public node_actor {
   /// Returns true if the node should take its other source now. An actor that is merely slow is no
   /// reason, and neither is one that fails with settings that have worked before.
   bool should_fall_back() const {
-    const bool has_failed =
-        lacks_first_leader() || progress_.state == start_progress::phase::failing;
+    const bool has_failed = progress_.state == start_progress::phase::failing;
     return has_failed && plan().has_new_settings && plan().has_other_source && !plan().failed_start;
   }
 
@@ -217,7 +191,6 @@ class settings_agent final : public node_actor {
   }
 
   void store_settings_as_good() {
-    if (std::exchange(has_stored_settings_, true)) return;
     run_on_lane(
         lane::bulk,
         [disk = node().ports.disk, text = origin_of(settings().started()).shared_settings] {
@@ -462,13 +435,9 @@ class settings_agent final : public node_actor {
 
   const time_point started_at_ = now();
   start_progress progress_;
-  time_point opened_at_ = now();  ///< When the node has left the phase `opening`.
+  time_point actors_due_since_ = now();  ///< Since when nothing keeps the actors from starting.
   bool has_ever_started_ = false;
-  bool has_seen_leader_ = false;
-  bool has_failed_election_ = false;
-  time_point leaderless_since_ = now();
   start_record stored_record_ = plan().record;
-  bool has_stored_settings_ = false;
   bool is_storing_ = false;
 
   const bool has_values_of_file_ = has_started_with_values_of_file();

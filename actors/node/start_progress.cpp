@@ -55,26 +55,9 @@ start_progress assess_start(const node_context& node, const node_snapshot& snaps
   return {phase::started, ""};
 }
 
-election_state assess_election(const node_snapshot& snapshot) {
-  const auto* group = snapshot.cluster->find_assignment(metadata_group_name, 0);
-  if (group == nullptr || !snapshot.metadata) return election_state::cannot_tell;
-  opened_frame opened{*snapshot.metadata};
-  const auto status = opened.body<message::ServiceStatus>();
-  if (status.getLeader().size() > 0) return election_state::has_leader;
-  // A proxy cannot tell a failed election from a cut link, or from lost data at the replicas.
-  if (status.getRole() == message::Role::PROXY) return election_state::cannot_tell;
-
-  const auto is_running = [&](node_id each) {
-    const auto found = std::ranges::find(snapshot.peers, each, &node_status::node);
-    return each == snapshot.node ||
-           (found != snapshot.peers.end() && found->state == node_state::alive);
-  };
-  const bool has_majority =
-      2 * std::ranges::count_if(group->replicas, is_running) > std::ssize(group->replicas);
-  // Any other cause, such as lost data or a full disk, is not the fault of the settings.
-  const bool has_no_other_cause = read_condition(status).cause == condition_cause::NO_LEADER;
-  return has_majority && has_no_other_cause ? election_state::lacks_leader
-                                            : election_state::cannot_tell;
+bool hears_majority(const node_snapshot& snapshot) {
+  const auto peers = std::ranges::count(snapshot.peers, node_state::alive, &node_status::state);
+  return 2 * (peers + 1) > std::ssize(snapshot.cluster->nodes);
 }
 
 }  // namespace understudy

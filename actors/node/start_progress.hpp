@@ -29,14 +29,7 @@ start_progress assess_start(const node_context& node, const node_snapshot& snaps
                             const std::vector<service_config>& services,
                             const std::vector<std::string>& actors);
 
-enum class election_state {
-  has_leader,
-  lacks_leader,  ///< A majority runs and could vote, but has elected nobody so far.
-  cannot_tell
-};
-
-/// Returns the state of the metadata group. Only a node with a replica of the group can tell that
-/// it lacks a leader.
-election_state assess_election(const node_snapshot& snapshot);
+/// Returns true if the node and the peers that it hears are a majority of the cluster.
+bool hears_majority(const node_snapshot& snapshot);
 
 }  // namespace understudy

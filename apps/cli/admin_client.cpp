@@ -137,7 +137,7 @@ void warn_of_nodes_behind(const std::vector<std::string>& names) {
 }
 
 std::chrono::milliseconds call_timeout(const cluster_config& config) {
-  return config.timing.request_timeout + std::chrono::milliseconds{2000};
+  return config.timing.command_timeout() + std::chrono::milliseconds{2000};
 }
 
 failure no_response_error(const failure& cause) {

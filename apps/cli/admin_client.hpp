@@ -51,7 +51,7 @@ std::string explanation_in(const http_response& response);
 /// Warns on stderr of the nodes `names`, which have not confirmed a change.
 void warn_of_nodes_behind(const std::vector<std::string>& names);
 
-/// Returns the HTTP timeout for a service request: the cluster's request timeout plus 2 s.
+/// Returns the HTTP timeout for a request or a command, which is 2 s more than the node waits.
 std::chrono::milliseconds call_timeout(const cluster_config& config);
 
 /// Words the error of a request that no node has answered.

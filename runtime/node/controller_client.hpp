@@ -47,8 +47,8 @@ void write_rejection(const failure& error, message::ClusterCommandReply::Builder
 failure read_rejection(message::ClusterCommandReply::Reader reply);
 
 /// Receives the controller's reply, which is valid only during the call, or an error. The error is
-/// a rejection, or `unreachable` if no controller replied within the request timeout. The command
-/// may then still take effect.
+/// a rejection, or `unreachable` if no controller replied within timing::command_timeout(). The
+/// command may then still take effect.
 using command_callback = std::function<void(result<message::ClusterCommandReply::Reader>)>;
 
 /// Sends the command that `fill` writes to the controller. `on_reply` runs exactly once, usually on

@@ -523,9 +523,8 @@ TEST(Findings, ALongHeartbeatTimeoutDoesNotDelayAcknowledgements) {
     EXPECT_EQ(each.lag_entries, 0u);
 }
 
-/// Changes a shared setting that each node takes up at its next start.
-void store_retention(deployment& cluster, cluster_file file, int seconds) {
-  file.shared["log"]["retain_seconds"] = std::to_string(seconds);
+/// Runs `settings apply`, and lets each node store the view.
+void store_settings(deployment& cluster, const cluster_file& file) {
   const auto apply = [&](auto command) {
     auto settings = command.initUpdateShared().initSettings();
     settings.setText(file.parse()->file_settings());
@@ -542,7 +541,8 @@ TEST(Findings, EachNodeRecordsItsLastGoodSettings) {
   deployment cluster{plan};
   auto& world = cluster.world();
   world.run_for(5s);
-  store_retention(cluster, plan.file, 7);
+  plan.file.shared["log"]["retain_seconds"] = "7";
+  store_settings(cluster, plan.file);
   for (const auto& each : cluster.members()) {
     world.node(each).restart();
     world.run_for(3s);
@@ -552,34 +552,20 @@ TEST(Findings, EachNodeRecordsItsLastGoodSettings) {
   }
 }
 
-// The metadata replicas a, b and c cannot reach each other. Node d saw all three run without a
-// leader, and blamed its new settings.
-TEST(Findings, ANodeWithoutAMetadataReplicaReportsNoFailedElection) {
+// The nodes with a metadata replica blamed their settings for 5 s without a leader, and fell back.
+TEST(Findings, ASlowElectionIsNoFailedStart) {
   auto plan = plan_for("abcde", {{"service.kv", {}}});
   deployment cluster{plan};
   auto& world = cluster.world();
   world.run_for(5s);
-  store_retention(cluster, plan.file, 7);
+  plan.file.shared["timing"]["election_timeout_min_ms"] = "10000";
+  store_settings(cluster, plan.file);
 
-  const names replicas{"a", "b", "c"};
-  for (const auto& from : replicas) {
-    ASSERT_TRUE(
-        cluster.view()->find_assignment(metadata_group_name, 0)->has_replica(node_id_of(from)));
-    for (const auto& to : replicas)
-      if (from != to) world.network().cut(from, to);
-  }
-  world.run_for(5s);
-
-  auto& node = world.node("d");
-  node.restart();
-  world.run_for(30s);
-  EXPECT_EQ(node.context()->access.settings->plan().source, settings_source::stored);
-  EXPECT_EQ(load_start_record(*node.context()->ports.disk).value().error, "");
-
-  world.network().heal();
-  world.run_for(10s);
-  EXPECT_THAT(load_last_good_settings(*node.context()->ports.disk),
-              testing::HasSubstr("retain_seconds"));
+  for (const auto& each : cluster.members()) world.node(each).kill();
+  for (const auto& each : cluster.members()) world.node(each).start();
+  world.run_for(40s);
+  EXPECT_NE(cluster.console().health().metadata.controller, "");
+  EXPECT_FALSE(cluster.console().finds(finding_code::start_failed));
 }
 
 TEST(Findings, AMovedReplicaWithoutEntriesServesAgainAfterAPowerFailure) {

@@ -69,7 +69,7 @@ class rollback_drill {
 
   cluster_file draw_bad_file() {
     auto bad = good_;
-    switch (random_.between(0, 2)) {
+    switch (random_.between(0, 3)) {
       case 0: {
         choices draw{random_.next()};
         draw_settings(bad, draw, 0.3);
@@ -79,6 +79,10 @@ class rollback_drill {
       case 1:  // No cluster accepts this change.
         bad.shared[bad.shared.contains("service.kv") ? "service.kv" : "service.shop"]
                   ["partitions"] = "7";
+        break;
+      case 2:  // Too short for some networks and disks.
+        bad.shared["timing"]["election_timeout_min_ms"] = "4";
+        bad.shared["timing"]["leader_heartbeat_ms"] = "2";
         break;
       default: bad.shared["log"]["retain_seconds"] = draw_unusable_retention();
     }

@@ -122,6 +122,15 @@ class SettingsChange : public Rollout {
     return cluster_->await([&] { return cluster_->console().unready_reason(name); }, 3s).empty();
   }
 
+  void restart_all_with(const cluster_file& next) {
+    for (const auto* name : {"a", "b", "c"}) node(name).kill();
+    for (const auto* name : {"a", "b", "c"}) {
+      file(name) = next;
+      node(name).start();
+    }
+    run_for(15s);
+  }
+
   /// Stops at the first node that does not become ready, as Kubernetes does.
   void roll_out(const cluster_file& next) {
     for (const auto* name : {"c", "b", "a"})
@@ -131,7 +140,7 @@ class SettingsChange : public Rollout {
   /// Runs `settings apply`, and returns its error.
   std::string apply(const cluster_file& next) {
     const versioned_text text{next.parse()->file_settings(), cluster_->view()->settings.version};
-    if (const auto valid = settings_of_node("a").check(*cluster_->view(), text, false); !valid)
+    if (const auto valid = settings_of_node("a").check(*node("a").context(), text, false); !valid)
       return valid.error().text;
     return cluster_->console().command(
         [&](auto command) { write_text(text, command.initUpdateShared().initSettings()); });
@@ -207,7 +216,7 @@ INSTANTIATE_TEST_SUITE_P(Settings, EachSetting,
 struct bad_value {
   const char* name;
   key_changes change;
-  const char* status;  ///< What the status says about a rollout. Null if the value is committed.
+  const char* status;  ///< What the status says about a rollout.
 };
 
 const bad_value bad_values[] = {
@@ -220,8 +229,6 @@ const bad_value bad_values[] = {
     {"FailsAnActor",
      {{"log.retain_seconds", std::to_string(retention_that_fails_an_actor)}},
      "this actor cannot start with these settings"},
-    // The value does no harm while another node leads.
-    {"ElectsNoLeader", {{"timing.election_timeout_min_ms", "700000"}}, nullptr},
 };
 
 class EachBadValue : public SettingsChange, public testing::WithParamInterface<bad_value> {
@@ -232,26 +239,15 @@ class EachBadValue : public SettingsChange, public testing::WithParamInterface<b
     change_keys(bad_, GetParam().change);
   }
 
-  void restart_all_with(const cluster_file& next) {
-    for (const auto* name : {"a", "b", "c"}) node(name).kill();
-    for (const auto* name : {"a", "b", "c"}) {
-      file(name) = next;
-      node(name).start();
-    }
-    run_for(15s);
-  }
-
   cluster_file bad_;
 };
 
 TEST_P(EachBadValue, InTheFileOfOneNodeStopsOnlyItsRollout) {
   restart_with("c", bad_);
   run_for(10s);
-  if (const auto* status = GetParam().status) {
-    EXPECT_EQ(changes(), "");
-    EXPECT_EQ(unready_nodes(), "c");
-    EXPECT_THAT(cluster_->console().unready_reason("c"), testing::HasSubstr(status));
-  }
+  EXPECT_EQ(changes(), "");
+  EXPECT_EQ(unready_nodes(), "c");
+  EXPECT_THAT(cluster_->console().unready_reason("c"), testing::HasSubstr(GetParam().status));
   write();
   restart_with("c", plan_.file);
   restart_with("b", plan_.file);
@@ -282,6 +278,54 @@ TEST_P(EachBadValue, FromACommandIsLeftByARestart) {
 
 INSTANTIATE_TEST_SUITE_P(Settings, EachBadValue, testing::ValuesIn(bad_values),
                          [](const auto& tested) { return tested.param.name; });
+
+// A node starts well with a timeout that is too short for the network, so no fallback leaves it.
+class ShortTimeout : public SettingsChange {
+ protected:
+  void SetUp() override {
+    create_cluster({{"cluster.profile", "'lan'"}});
+    cluster_->world().network().set_delay(50ms, 51ms);
+    run_for(10s);  // Lets the nodes measure their round trips.
+    elects_nobody_ = plan_.file;
+    change_keys(elects_nobody_,
+                {{"timing.election_timeout_min_ms", "60"}, {"timing.leader_heartbeat_ms", "10"}});
+  }
+
+  static constexpr auto refusal = "election_timeout_min_ms would be 60";
+  cluster_file elects_nobody_;
+};
+
+TEST_F(ShortTimeout, OfElectionsIsRefusedInACommand) {
+  EXPECT_THAT(apply(elects_nobody_), testing::HasSubstr(refusal));
+  expect_previous_settings();
+}
+
+TEST_F(ShortTimeout, OfElectionsInTheFileOfOneNodeStopsItsRollout) {
+  restart_with("c", elects_nobody_);
+  run_for(10s);
+  EXPECT_EQ(changes(), "");
+  EXPECT_EQ(unready_nodes(), "c");
+  EXPECT_THAT(cluster_->console().unready_reason("c"), testing::HasSubstr(refusal));
+  restart_with("c", plan_.file);
+  expect_previous_settings();
+}
+
+TEST_F(ShortTimeout, OfElectionsInTheFilesOfAllNodesIsLeftByThePreviousFile) {
+  restart_all_with(elects_nobody_);
+  EXPECT_EQ(changes(), "");
+  restart_all_with(plan_.file);
+  expect_previous_settings();
+}
+
+TEST_F(ShortTimeout, OfRequestsIsCorrectedByACommand) {
+  auto bad = plan_.file;
+  change_keys(bad, {{"timing.request_timeout_ms", "10"}});
+  ASSERT_EQ(apply(bad), "");
+  run_for(1s);
+  restart_all_with(plan_.file);
+  EXPECT_EQ(apply(plan_.file), "");
+  expect_previous_settings();
+}
 
 }  // namespace
 }  // namespace understudy::swarm

@@ -99,7 +99,7 @@ void respond_with_command(const routed_request& call,
   if (!is_elastic(*node.view())) return reply.send(conflict_response(fixed_nodes_text));
 
   // Beyond the request itself, the fallback allows for the 2 s in which the nodes get the view.
-  reply.set_fallback(node.timing.request_timeout + 3 * event_loop_grace,
+  reply.set_fallback(node.timing.command_timeout() + 3 * event_loop_grace,
                      unknown_response("the node does not respond; repeat the command"));
 
   // After the commit, report the version of the new view, and if asked, the nodes that lack it.
@@ -223,7 +223,7 @@ void cancel_moves(const routed_request& call) {
 
 void recover_cluster(const routed_request& call) {
   if (!is_elastic(*call.node->view())) return call.reply.send(conflict_response(fixed_nodes_text));
-  call.reply.set_fallback(call.node->timing.request_timeout + event_loop_grace,
+  call.reply.set_fallback(call.node->timing.command_timeout() + event_loop_grace,
                           unknown_response("the node does not respond; repeat the command"));
 
   // Collect new reports, because cached ones may be older than the failure.

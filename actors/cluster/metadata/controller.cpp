@@ -246,7 +246,8 @@ class controller final : public node_actor {
                          .time_ms = node().cluster_time_ms(),
                          .sender = pending.from.node,
                          .room = room_,
-                         .uses_tls = node().access.uses_tls()});
+                         .uses_tls = node().access.uses_tls(),
+                         .round_trip = node().observed->speeds.of(node().id).round_trip});
     } catch (const kj::Exception&) {
       pending.outcome = failure{errc::invalid_input, "the cluster command is malformed"};
     }

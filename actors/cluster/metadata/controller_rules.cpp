@@ -127,7 +127,7 @@ result<command_reply> apply_command(cluster_metadata& state,
     case kind::JOIN: return join_node(state, command.getJoin(), context);
     case kind::UPDATE_NODE: return reply_to(update_node(state, command.getUpdateNode(), context));
     case kind::UPDATE_SHARED:
-      return reply_to(update_shared(state.view, command.getUpdateShared(), context.sender));
+      return reply_to(update_shared(state.view, command.getUpdateShared(), context));
     case kind::UPDATE_MISSING_GROUPS:
       return reply_to(update_missing_groups(state.view, context.sender,
                                             read_names(command.getUpdateMissingGroups())));

@@ -5,6 +5,8 @@
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 namespace understudy::metadata {
@@ -87,7 +89,23 @@ status check_access_change(const cluster_view& view, const std::string& previous
   return done{};
 }
 
-status update_settings(cluster_view& view, versioned_text next, bool is_file) {
+/// Refuses to shorten the election timeout to one round trip or less. A node starts well with such
+/// a value, so it would never fall back. Once all nodes ran it, no leader could commit a
+/// correction.
+status check_election_timeout(const std::string& previous, const timing& next,
+                              duration round_trip) {
+  if (next.election_timeout_min > round_trip) return done{};
+  auto before = parse_shared_settings(previous);
+  if (!before || before->timing.election_timeout_min <= next.election_timeout_min) return done{};
+  return failure{
+      errc::invalid_config,
+      fmt::format("timing.election_timeout_min_ms would be {}, but a round trip to a "
+                  "majority of the nodes takes {} ms; choose a longer timeout, or a "
+                  "slower profile",
+                  next.election_timeout_min.count(), round_trip / std::chrono::milliseconds{1})};
+}
+
+status update_settings(cluster_view& view, versioned_text next, bool is_file, duration round_trip) {
   const auto previous = view.settings.text;
   if (!next.text.empty()) next.text = with_removed_services(next.text, previous);
   const auto changed = compare_and_set(view.settings, next, view.version);
@@ -101,6 +119,7 @@ status update_settings(cluster_view& view, versioned_text next, bool is_file) {
     return failure{errc::invalid_config,
                    "cluster.profile is missing, but the nodes are not on loopback; set the profile "
                    "that `settings show` prints"};
+  if (auto fits = check_election_timeout(previous, config->timing, round_trip); !fits) return fits;
 
   // The planner reads these two settings from the view.
   view.rebuild_after_ms = static_cast<std::uint32_t>(config->moves.rebuild_after.count());
@@ -158,21 +177,24 @@ file_age age_of(const start_plan& plan, const cluster_view& view, node_id node) 
 }
 
 /// Applies `change` to a copy of the view, so that this check and the controller cannot disagree.
-status check_change(cluster_view view, const file_change& change) {
+status check_change(cluster_view view, const file_change& change, duration round_trip = {}) {
   capnp::MallocMessageBuilder arena;
   auto command = arena.initRoot<message::ClusterCommand::Shared>();
   write_change(change, command);
-  return update_shared(view, command.asReader());
+  command_context context;
+  context.round_trip = round_trip;
+  return update_shared(view, command.asReader(), context);
 }
 
 }  // namespace
 
 status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader command,
-                     node_id sender) {
+                     const command_context& context) {
   // The users come first, because the new settings may require an operator among them.
   auto updated = update_users(view, read_text(command.getUsers()));
   const bool is_file = command.getFileHash() != 0;
-  if (updated) updated = update_settings(view, read_text(command.getSettings()), is_file);
+  if (updated)
+    updated = update_settings(view, read_text(command.getSettings()), is_file, context.round_trip);
   if (updated) updated = add_groups(view, command.getPlacements());
   if (!updated) return updated.error();
   if (const auto allowed = check_groups_allow_witnesses(view); !allowed) return allowed;
@@ -181,14 +203,14 @@ status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader
   if (const auto hash = command.getFileHash(); hash != 0) {
     if (command.getSettings().getText().size() > 0) view.file_hash = hash;
     for (auto& each : view.nodes)
-      if (each.id == sender) each.file_hash = hash;
+      if (each.id == context.sender) each.file_hash = hash;
   }
   return done{};
 }
 
-status check_shared(cluster_view view, const versioned_text& settings,
-                    const versioned_text& users) {
-  return check_change(std::move(view), {settings, users});
+status check_shared(cluster_view view, const versioned_text& settings, const versioned_text& users,
+                    duration round_trip) {
+  return check_change(std::move(view), {settings, users}, round_trip);
 }
 
 file_change change_by_file(const own_file& file, const cluster_view& view) {

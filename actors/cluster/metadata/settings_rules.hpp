@@ -11,13 +11,15 @@
 namespace understudy::metadata {
 
 /// Replaces the settings or the users, and places the groups that the view lacks. Revokes the join
-/// tokens of the users that lose the role `operate`. Records the hash of the file of `sender`, if
+/// tokens of the users that lose the role `operate`. Records the hash of the sender's file, if
 /// the command has one. Has the contract of apply_command().
 status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader command,
-                     node_id sender = {});
+                     const command_context& context = {});
 
-/// Returns the reason for which update_shared() would refuse these texts, if any.
-status check_shared(cluster_view view, const versioned_text& settings, const versioned_text& users);
+/// Returns the reason for which update_shared() would refuse these texts, if any. `round_trip` is
+/// as in command_context.
+status check_shared(cluster_view view, const versioned_text& settings, const versioned_text& users,
+                    duration round_trip = {});
 
 /// The command with which a node commits its file. Both texts carry the version that they replace.
 struct file_change {

@@ -497,7 +497,8 @@ class view_agent final : public node_actor {
     }
     const auto body = command->message().getRoot<message::ClusterCommand>().asReader();
     const auto request = ask<message::ControllerRequest, message::ClusterCommandReply>(
-        {node().id, key()}, node().timing.request_timeout, [&](auto out) { out.setCommand(body); },
+        {node().id, key()}, node().timing.command_timeout(),
+        [&](auto out) { out.setCommand(body); },
         [this, command](const auto& reply) {
           if (!reply) {
             // Heartbeats miss this fault if, for example, the network drops only large packets.

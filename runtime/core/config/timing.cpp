@@ -16,6 +16,10 @@ milliseconds timing::stop_timeout() const {
   return std::max(request_timeout, timing{}.request_timeout);
 }
 
+milliseconds timing::command_timeout() const {
+  return std::max(request_timeout, timing{}.request_timeout);
+}
+
 std::optional<timing> timing::profile(std::string_view name) {
   // The defaults of the struct are the profile for one machine.
   if (name == "local") return timing{};

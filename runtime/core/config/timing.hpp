@@ -38,6 +38,9 @@ struct timing {
   /// Returns the time in which a plain actor must end its stop() and its open requests. That is
   /// `request_timeout`, after which the usual callers have given up, but at least 5 s.
   std::chrono::milliseconds stop_timeout() const;
+  /// Returns how long a node waits for the controller to commit a command. That is
+  /// `request_timeout`, but at least 5 s, so that a command can correct a value that is too short.
+  std::chrono::milliseconds command_timeout() const;
 
   /// Returns the default intervals and timeouts of the named preset: "fast", "local", "lan" or
   /// "wan". Returns nullopt for any other name.

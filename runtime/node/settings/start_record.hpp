@@ -28,8 +28,7 @@ struct start_record {
 std::optional<start_record> load_start_record(disk& storage);
 status store_start_record(disk& storage, const start_record& record);
 
-/// Returns the shared settings of the last start that has succeeded and found a leader, or an empty
-/// string.
+/// Returns the shared settings of the last start that has succeeded, or an empty string.
 std::string load_last_good_settings(disk& storage);
 status store_last_good_settings(disk& storage, const std::string& text);
 

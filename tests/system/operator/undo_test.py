@@ -55,6 +55,18 @@ class Settings(unittest.TestCase):
             cluster.wait_until_ready()
             cluster.wait_until_healthy("a")
 
+    def test_an_endless_election_timeout_is_refused_on_five_nodes(self):
+        with Cluster(PROGRAM, "auto_init = true\n" + SETTINGS, "abcde", redis=True) as cluster:
+            good = cluster.config.read_text()
+            restart(cluster, "abcde", good)
+            cluster.wait_until_ready()
+            restart(cluster, "abcde", good.replace("[service.kv]", "[timing]\nelection_timeout_min_ms = 700000\n[service.kv]"))
+            cluster.wait_until("the finding", lambda: "must be from 1 to 60000" in str(cluster.overview("a")))
+            cluster.wait_until("a write", lambda: redis(cluster, "d", "SET", "k", "v") == "OK")
+            self.assertNotIn("700000", cluster.get("a", "/api/v1/settings"))
+            restart(cluster, "abcde", good)
+            cluster.wait_until_ready()
+
     def test_a_late_interface_lets_systemd_start_the_node_again(self):
         with Cluster(PROGRAM, "auto_init = true\n" + SETTINGS.replace("[service.kv]", ADDRESS), "a", redis=True) as cluster:
             text = cluster.config.read_text().replace('redis = "127.0.0.1', 'redis = "0.0.0.0').replace("missing0", "late0")

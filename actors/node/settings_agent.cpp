@@ -139,7 +139,7 @@ class settings_agent final : public node_actor {
     progress_ = assess_start(node(), snapshot, settings().started().services, actors_);
     // An actor that waits for a new service would wait for the rollout, which waits for this node.
     if (progress_.has_new_service && are_actors_overdue()) progress_.state = phase::started;
-    if (has_started() && !std::exchange(has_ever_started_, true)) store_settings_as_good();
+    if (has_started()) has_ever_started_ = true;
     store_record();
     check();
   }
@@ -191,6 +191,7 @@ class settings_agent final : public node_actor {
   }
 
   void store_settings_as_good() {
+    if (std::exchange(has_stored_settings_, true)) return;
     run_on_lane(
         lane::bulk,
         [disk = node().ports.disk, text = origin_of(settings().started()).shared_settings] {
@@ -224,6 +225,8 @@ class settings_agent final : public node_actor {
     const auto step = next_file_action(facts_, running);
     if (step == file_action::restart && !is_view_current) return;
     take_step(step, *view);
+    // A file that the cluster refuses is nothing to fall back to.
+    if (has_started() && !settings().runs_unstored_file()) store_settings_as_good();
   }
 
   bool has_started_with_values_of_file() const {
@@ -438,6 +441,7 @@ class settings_agent final : public node_actor {
   time_point actors_due_since_ = now();  ///< Since when nothing keeps the actors from starting.
   bool has_ever_started_ = false;
   start_record stored_record_ = plan().record;
+  bool has_stored_settings_ = false;
   bool is_storing_ = false;
 
   const bool has_values_of_file_ = has_started_with_values_of_file();

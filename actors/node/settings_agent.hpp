@@ -3,8 +3,7 @@
 /// rules of runtime/node/settings/file_rules.hpp.
 ///
 /// A start has succeeded once the replicas are open and the actors on each node run. It waits for
-/// no singleton, and for no service that the cluster does not have yet. It has failed after all if
-/// a majority of the metadata group runs, but elects no leader.
+/// no singleton, and for no service that the cluster does not have yet.
 ///
 /// The actor sends `updateShared` to the controller, and exchanges `SettingsProblem` with the
 /// agents of the other nodes.

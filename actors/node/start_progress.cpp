@@ -56,8 +56,13 @@ start_progress assess_start(const node_context& node, const node_snapshot& snaps
 }
 
 bool hears_majority(const node_snapshot& snapshot) {
-  const auto peers = std::ranges::count(snapshot.peers, node_state::alive, &node_status::state);
-  return 2 * (peers + 1) > std::ssize(snapshot.cluster->nodes);
+  const auto is_running = [&](node_id each) {
+    const auto found = std::ranges::find(snapshot.peers, each, &node_status::node);
+    return each == snapshot.node ||
+           (found != snapshot.peers.end() && found->state == node_state::alive);
+  };
+  const auto replicas = snapshot.cluster->replicas_of(metadata_group_name, 0);
+  return 2 * std::ranges::count_if(replicas, is_running) > std::ssize(replicas);
 }
 
 }  // namespace understudy

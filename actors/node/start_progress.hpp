@@ -29,7 +29,7 @@ start_progress assess_start(const node_context& node, const node_snapshot& snaps
                             const std::vector<service_config>& services,
                             const std::vector<std::string>& actors);
 
-/// Returns true if the node and the peers that it hears are a majority of the cluster.
+/// Returns true if the node hears a majority of the metadata group, counting its own replica.
 bool hears_majority(const node_snapshot& snapshot);
 
 }  // namespace understudy

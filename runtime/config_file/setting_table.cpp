@@ -17,8 +17,8 @@ constexpr std::int64_t byte_setting_max = std::int64_t{1} << 40;
 /// The bounds of most sizes and rates in bytes.
 constexpr setting_bounds byte_bounds{std::int64_t{1} << 16, byte_setting_max};
 constexpr setting_bounds up_to_an_hour{1, hour_ms};
-/// Timers run at fractions of a timeout, which must not round to 0 ms.
-constexpr setting_bounds timeout_bounds{10, hour_ms};
+/// Timers run at a quarter of a timeout, which must not round to 0 ms.
+constexpr setting_bounds timeout_bounds{4, hour_ms};
 /// A cluster needs a leader to change its settings, so the wait for one must stay bearable.
 constexpr setting_bounds election_bounds{1, 60'000};
 constexpr std::int64_t day_seconds = 86'400;

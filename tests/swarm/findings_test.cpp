@@ -1,5 +1,7 @@
 // The shrunk plans of earlier findings. A seed draws another plan whenever the generator changes,
 // so each plan is written out, and runs with a few seeds for the timing.
+#include "actors/cluster/metadata/founder.hpp"
+#include "actors/node/start_progress.hpp"
 #include "runtime/node/settings/start_record.hpp"
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/deployment.hpp"
@@ -566,6 +568,33 @@ TEST(Findings, ASlowElectionIsNoFailedStart) {
   world.run_for(40s);
   EXPECT_NE(cluster.console().health().metadata.controller, "");
   EXPECT_FALSE(cluster.console().finds(finding_code::start_failed));
+}
+
+// Node d would otherwise blame its settings for an actor that waits for the missing replicas.
+TEST(Findings, AMajorityOfTheNodesIsNoMajorityOfTheMetadataGroup) {
+  deployment cluster{plan_for("abcde", {{"service.kv", {}}})};
+  auto& world = cluster.world();
+  world.run_for(5s);
+  world.node("a").kill();
+  world.run_for(5s);
+  EXPECT_TRUE(hears_majority(*snapshot_of(world.node("d"))));
+  world.node("b").kill();
+  world.run_for(5s);
+  EXPECT_FALSE(hears_majority(*snapshot_of(world.node("d"))));
+}
+
+TEST(Findings, InitOutlastsAShortRequestTimeout) {
+  deployment cluster{plan_for("abc", {{"cluster", {{"profile", "'lan'"}, {"auto_init", "false"}}},
+                                      {"timing", {{"request_timeout_ms", "10"}}}})};
+  auto& world = cluster.world();
+  world.network().set_delay(50ms, 51ms);
+  world.run_for(3s);
+  std::optional<result<std::string>> outcome;
+  auto& node = world.node("a");
+  node.call([&] { metadata::init_cluster(*node.context(), [&](auto& got) { outcome = got; }); });
+  world.run_for(10s);
+  ASSERT_TRUE(outcome.has_value());
+  EXPECT_TRUE(*outcome) << outcome->error().text;
 }
 
 TEST(Findings, AMovedReplicaWithoutEntriesServesAgainAfterAPowerFailure) {

@@ -300,12 +300,50 @@ TEST_F(ShortTimeout, OfElectionsIsRefusedInACommand) {
   expect_previous_settings();
 }
 
+// The controller may be near a majority of the nodes, while the other voters are far away.
+TEST_F(ShortTimeout, OfElectionsMustFitTheLongestLink) {
+  const std::string distant = cluster_->console().health().metadata.controller == "c" ? "b" : "c";
+  cluster_->world().network().set_delay(100us, 200us);
+  cluster_->world().play({{fault{{}, lasting, fault_kind::slow_links, {distant}, 50}}});
+  run_for(20s);
+  EXPECT_THAT(apply(elects_nobody_), testing::HasSubstr(refusal));
+}
+
+TEST_F(ShortTimeout, OfElectionsMustFitTheDisks) {
+  cluster_->world().network().set_delay(100us, 200us);
+  for (const auto* name : {"a", "b", "c"}) node(name).disk().set_slowdown(400);  // 80 ms per sync.
+  for (int i = 0; i < 40; ++i) {
+    write();
+    run_for(200ms);
+  }
+  EXPECT_THAT(apply(elects_nobody_), testing::HasSubstr(refusal));
+}
+
+TEST_F(ShortTimeout, OfElectionsIsLeftByANewFileOnceTheNetworkHasSlowedDown) {
+  cluster_->world().network().set_delay(100us, 200us);
+  run_for(20s);
+  ASSERT_EQ(apply(elects_nobody_), "");
+  run_for(1s);
+  cluster_->world().network().set_delay(50ms, 51ms);
+  restart_all_with(plan_.file);
+  ASSERT_EQ(cluster_->console().health().metadata.controller, "");
+
+  auto corrected = plan_.file;
+  change_keys(corrected, {{"timing.election_timeout_min_ms", "800"}});
+  restart_all_with(corrected);
+  settle();
+  EXPECT_EQ(changes(), "timing.election_timeout_min_ms=800");
+  write();
+}
+
 TEST_F(ShortTimeout, OfElectionsInTheFileOfOneNodeStopsItsRollout) {
   restart_with("c", elects_nobody_);
   run_for(10s);
   EXPECT_EQ(changes(), "");
   EXPECT_EQ(unready_nodes(), "c");
   EXPECT_THAT(cluster_->console().unready_reason("c"), testing::HasSubstr(refusal));
+  EXPECT_THAT(load_last_good_settings(*node("c").context()->ports.disk),
+              testing::Not(testing::HasSubstr("election_timeout_min_ms")));
   restart_with("c", plan_.file);
   expect_previous_settings();
 }

@@ -247,7 +247,7 @@ class controller final : public node_actor {
                          .sender = pending.from.node,
                          .room = room_,
                          .uses_tls = node().access.uses_tls(),
-                         .round_trip = node().observed->speeds.of(node().id).round_trip});
+                         .vote_time = node().observed->speeds.vote_time()});
     } catch (const kj::Exception&) {
       pending.outcome = failure{errc::invalid_input, "the cluster command is malformed"};
     }

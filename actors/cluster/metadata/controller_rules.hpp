@@ -33,7 +33,7 @@ struct command_context {
   cluster_room room = {};
   /// The view cannot tell, because the nodes announce their keys only after the first view.
   bool uses_tls = true;
-  duration round_trip{};  ///< From the controller to the nearest majority, or 0 if not measured.
+  duration vote_time{};  ///< See speed_table::vote_time().
 };
 
 /// What the controller replies to a command that it has accepted.

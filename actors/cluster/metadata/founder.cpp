@@ -133,7 +133,7 @@ class founder final : public node_actor {
       finish(command, /*is_new=*/false);
       return;
     }
-    commands_.push_back({command.on_done, now() + node().timing.request_timeout});
+    commands_.push_back({command.on_done, now() + node().timing.command_timeout()});
     repeat_commands();
   }
 

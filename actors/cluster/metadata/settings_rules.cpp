@@ -89,23 +89,22 @@ status check_access_change(const cluster_view& view, const std::string& previous
   return done{};
 }
 
-/// Refuses to shorten the election timeout to one round trip or less. A node starts well with such
-/// a value, so it would never fall back. Once all nodes ran it, no leader could commit a
-/// correction.
-status check_election_timeout(const std::string& previous, const timing& next,
-                              duration round_trip) {
-  if (next.election_timeout_min > round_trip) return done{};
+/// Refuses to shorten the election timeout so far that the votes would come too late. A node starts
+/// well with such a value, so it would never fall back. Once all nodes ran it, no leader could
+/// commit a correction.
+status check_election_timeout(const std::string& previous, const timing& next, duration vote_time) {
+  if (next.election_timeout_min > vote_time) return done{};
   auto before = parse_shared_settings(previous);
   if (!before || before->timing.election_timeout_min <= next.election_timeout_min) return done{};
   return failure{
       errc::invalid_config,
-      fmt::format("timing.election_timeout_min_ms would be {}, but a round trip to a "
-                  "majority of the nodes takes {} ms; choose a longer timeout, or a "
-                  "slower profile",
-                  next.election_timeout_min.count(), round_trip / std::chrono::milliseconds{1})};
+      fmt::format("timing.election_timeout_min_ms would be {}, but a vote takes up to {} ms "
+                  "for a round trip and a sync; choose a longer timeout or a slower profile, or "
+                  "see `status` for a slow node",
+                  next.election_timeout_min.count(), vote_time / std::chrono::milliseconds{1})};
 }
 
-status update_settings(cluster_view& view, versioned_text next, bool is_file, duration round_trip) {
+status update_settings(cluster_view& view, versioned_text next, bool is_file, duration vote_time) {
   const auto previous = view.settings.text;
   if (!next.text.empty()) next.text = with_removed_services(next.text, previous);
   const auto changed = compare_and_set(view.settings, next, view.version);
@@ -119,7 +118,7 @@ status update_settings(cluster_view& view, versioned_text next, bool is_file, du
     return failure{errc::invalid_config,
                    "cluster.profile is missing, but the nodes are not on loopback; set the profile "
                    "that `settings show` prints"};
-  if (auto fits = check_election_timeout(previous, config->timing, round_trip); !fits) return fits;
+  if (auto fits = check_election_timeout(previous, config->timing, vote_time); !fits) return fits;
 
   // The planner reads these two settings from the view.
   view.rebuild_after_ms = static_cast<std::uint32_t>(config->moves.rebuild_after.count());
@@ -176,13 +175,13 @@ file_age age_of(const start_plan& plan, const cluster_view& view, node_id node) 
   return has_changed && hash != view.file_hash ? file_age::is_new : file_age::unrecorded;
 }
 
-/// Applies `change` to a copy of the view, so that this check and the controller cannot disagree.
-status check_change(cluster_view view, const file_change& change, duration round_trip = {}) {
+/// Applies `change` to a copy of the view, so that this check has the controller's rules.
+status check_change(cluster_view view, const file_change& change, duration vote_time = {}) {
   capnp::MallocMessageBuilder arena;
   auto command = arena.initRoot<message::ClusterCommand::Shared>();
   write_change(change, command);
   command_context context;
-  context.round_trip = round_trip;
+  context.vote_time = vote_time;
   return update_shared(view, command.asReader(), context);
 }
 
@@ -194,7 +193,7 @@ status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader
   auto updated = update_users(view, read_text(command.getUsers()));
   const bool is_file = command.getFileHash() != 0;
   if (updated)
-    updated = update_settings(view, read_text(command.getSettings()), is_file, context.round_trip);
+    updated = update_settings(view, read_text(command.getSettings()), is_file, context.vote_time);
   if (updated) updated = add_groups(view, command.getPlacements());
   if (!updated) return updated.error();
   if (const auto allowed = check_groups_allow_witnesses(view); !allowed) return allowed;
@@ -209,8 +208,8 @@ status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader
 }
 
 status check_shared(cluster_view view, const versioned_text& settings, const versioned_text& users,
-                    duration round_trip) {
-  return check_change(std::move(view), {settings, users}, round_trip);
+                    duration vote_time) {
+  return check_change(std::move(view), {settings, users}, vote_time);
 }
 
 file_change change_by_file(const own_file& file, const cluster_view& view) {

@@ -187,8 +187,7 @@ void prepare_changes(node_settings& settings, const app& application, const run_
                                                        bool allows_new_tables) {
     // A change must pass the controller's rules, and every node must be able to start with it.
     const auto view = node.view();
-    const auto round_trip = node.observed->speeds.of(node.id).round_trip;
-    auto valid = metadata::check_shared(*view, next, {}, round_trip);
+    auto valid = metadata::check_shared(*view, next, {}, node.observed->speeds.vote_time());
     if (valid && !allows_new_tables)
       valid = check_added_tables(view->settings.text, next.text, config_language_of(application));
     return valid ? check_program_settings(application, *view, next.text, uses_tls, checks_ports)

@@ -165,7 +165,7 @@ TEST(ConfigError, ReportsValuesOutOfRange) {
   EXPECT_EQ(after_cluster("[timing]\nheartbeat_ms = 0\n"),
             "demo.toml:5: timing.heartbeat_ms: must be from 1 to 3600000, is 0");
   EXPECT_EQ(after_cluster("[timing]\nheartbeat_timeout_ms = 2\n"),
-            "demo.toml:5: timing.heartbeat_timeout_ms: must be from 10 to 3600000, is 2");
+            "demo.toml:5: timing.heartbeat_timeout_ms: must be from 4 to 3600000, is 2");
   EXPECT_EQ(after_cluster("[timing]\nphi_threshold = 0.5\n"),
             "demo.toml:5: timing.phi_threshold: must be from 1 to 100, is 0.5");
   EXPECT_EQ(after_cluster("[timing]\nheartbeat_ms = 300\n"),

@@ -293,9 +293,9 @@ std::string actor_trial::find_needless_move(std::size_t last_index, const actor_
     return {};
   if (!last.is_stopped) return "a singleton leaves its node after fewer than three failures";
   if (next.priority <= last.priority) return "a running singleton moves to no higher priority";
-  // `settings apply` may halve the election timeout.
-  const auto stable_since =
-      next.started_at - 10 * cluster_.config().timing.election_timeout_min / 4;
+  // The preferred node waits by the election timeout with which it has started.
+  const auto election_timeout = world().node(next.node).context()->timing.election_timeout_min;
+  const auto stable_since = next.started_at - 10 * election_timeout / 2;
   const auto* bystander = running("clerk", next.node);
   // A request for a handover may be on its way when both nodes are paused.
   if ((disturbances_[next.node].paused_until > stable_since &&

@@ -105,7 +105,7 @@ void replace_settings(const routed_request& call, bool only_checks) {
   // The text parses, but the running cluster must also be able to make this change.
   const versioned_text next{with_removed_services(wanted, current->text), current->version};
   const auto valid =
-      call.node->access.settings->check(*call.node, next, call.is_true("new_tables"));
+      call.node->access.settings->check(*call.node->view(), next, call.is_true("new_tables"));
   if (!valid) return call.reply.send(conflict_response(valid.error()));
   if (only_checks) return call.reply.send({200, "{}"});
 

@@ -182,15 +182,14 @@ status check_program_settings(const app& application, const cluster_view& view,
 
 void prepare_changes(node_settings& settings, const app& application, const run_options& options) {
   settings.check = [&application, uses_tls = settings.started().uses_tls(),
-                    checks_ports = !options.embedding](const node_context& node,
+                    checks_ports = !options.embedding](const cluster_view& view,
                                                        const versioned_text& next,
                                                        bool allows_new_tables) {
     // A change must pass the controller's rules, and every node must be able to start with it.
-    const auto view = node.view();
-    auto valid = metadata::check_shared(*view, next, {}, node.observed->speeds.vote_time());
+    auto valid = metadata::check_shared(view, next, {});
     if (valid && !allows_new_tables)
-      valid = check_added_tables(view->settings.text, next.text, config_language_of(application));
-    return valid ? check_program_settings(application, *view, next.text, uses_tls, checks_ports)
+      valid = check_added_tables(view.settings.text, next.text, config_language_of(application));
+    return valid ? check_program_settings(application, view, next.text, uses_tls, checks_ports)
                  : valid;
   };
 }

@@ -26,14 +26,6 @@ std::vector<node_id> speed_table::fastest_of(std::vector<node_id> nodes) const {
   return nodes;
 }
 
-duration speed_table::vote_time() const {
-  const std::lock_guard lock{mutex_};
-  duration longest{};
-  for (const auto& [node, speed] : speeds_)
-    longest = std::max(longest, speed.round_trip + speed.sync);
-  return longest;
-}
-
 bool speed_table::replace(std::map<node_id, node_speed> speeds) {
   const auto flags = [](const node_speed& each) {
     return std::tuple{each.is_impaired, each.is_distant, each.is_much_faster};

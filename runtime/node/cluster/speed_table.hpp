@@ -34,9 +34,6 @@ class speed_table {
   /// Returns the nearest of the other nodes `nodes`, in their given order. Skips impaired nodes,
   /// unless all are impaired.
   std::vector<node_id> fastest_of(std::vector<node_id> nodes) const;
-  /// Returns the longest time in which any node answers a request for its vote, which takes a round
-  /// trip and a sync.
-  duration vote_time() const;
   /// Replaces all entries. Returns true if a flag of any node has changed.
   bool replace(std::map<node_id, node_speed> speeds);
 

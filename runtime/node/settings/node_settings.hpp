@@ -29,8 +29,6 @@
 
 namespace understudy {
 
-struct node_context;
-
 /// Other threads than the event loop may use only current(), started(), plan(),
 /// runs_unstored_file() and the atomic members.
 class node_settings {
@@ -73,9 +71,8 @@ class node_settings {
 
   /// Makes the process start again. Set before any actor starts. May be null.
   std::function<void()> start_again;
-  /// Checks a change against the node's view, its network and its program. Set before any actor
-  /// starts.
-  std::function<status(const node_context&, const versioned_text&, bool allows_new_tables)> check;
+  /// Checks a change against the view and the program. Set before any actor starts.
+  std::function<status(const cluster_view&, const versioned_text&, bool allows_new_tables)> check;
   /// What the settings agent does with the node's file.
   std::atomic<file_action> step;
   /// True until the success of the start is on the disk. The node is not ready before, or the next

@@ -270,7 +270,7 @@ struct ClusterCommandReply {
   enum RejectionCode {
     refused @0;              # The cluster's rules forbid the command.
     unknownNode @1;          # The command names no present or former node.
-    concurrentChange @2;     # The command is based on older settings or users.
+    concurrentChange @2;     # The command is based on older settings or users, or comes too early.
   }
 
   struct Absence {

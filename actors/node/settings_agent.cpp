@@ -329,10 +329,10 @@ class settings_agent final : public node_actor {
   void on_reply(std::uint64_t version, const status& sent) {
     is_sending_ = false;
     if (!sent && !is_command_rejection(sent.error())) return;
+    // A conflict passes by itself, so the next check() sends the file again.
+    if (!sent && sent.error().code == errc::conflict) return;
     answered_version_ = version;
-    // After a conflict, a newer view is on its way.
-    if (!sent && sent.error().code != errc::conflict && version == assessed_version_)
-      rejection_ = sent.error().text;
+    if (!sent && version == assessed_version_) rejection_ = sent.error().text;
   }
 
   /// Returns true if this node may restart now, and keeps the time for which it has waited.

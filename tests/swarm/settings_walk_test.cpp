@@ -140,7 +140,7 @@ class SettingsChange : public Rollout {
   /// Runs `settings apply`, and returns its error.
   std::string apply(const cluster_file& next) {
     const versioned_text text{next.parse()->file_settings(), cluster_->view()->settings.version};
-    if (const auto valid = settings_of_node("a").check(*node("a").context(), text, false); !valid)
+    if (const auto valid = settings_of_node("a").check(*cluster_->view(), text, false); !valid)
       return valid.error().text;
     return cluster_->console().command(
         [&](auto command) { write_text(text, command.initUpdateShared().initSettings()); });
@@ -291,6 +291,16 @@ class ShortTimeout : public SettingsChange {
                 {{"timing.election_timeout_min_ms", "60"}, {"timing.leader_heartbeat_ms", "10"}});
   }
 
+  /// Afterwards, no node has measured its round trips yet.
+  void restart_all_in_a_hurry(const cluster_file& file_of_c) {
+    file("c") = file_of_c;
+    for (const auto* name : {"a", "b", "c"}) {
+      ASSERT_TRUE(node(name).stop());
+      node(name).start();
+      run_for(300ms);
+    }
+  }
+
   static constexpr auto refusal = "election_timeout_min_ms would be 60";
   cluster_file elects_nobody_;
 };
@@ -307,6 +317,32 @@ TEST_F(ShortTimeout, OfElectionsMustFitTheLongestLink) {
   cluster_->world().play({{fault{{}, lasting, fault_kind::slow_links, {distant}, 50}}});
   run_for(20s);
   EXPECT_THAT(apply(elects_nobody_), testing::HasSubstr(refusal));
+}
+
+TEST_F(ShortTimeout, OfElectionsNeedNotFitANodeThatIsDown) {
+  const std::string distant = cluster_->console().health().metadata.controller == "c" ? "b" : "c";
+  cluster_->world().network().set_delay(100us, 200us);
+  cluster_->world().play({{fault{{}, lasting, fault_kind::slow_links, {distant}, 50}}});
+  run_for(20s);
+  node(distant).kill();
+  run_for(5s);
+  EXPECT_EQ(apply(elects_nobody_), "");
+}
+
+TEST_F(ShortTimeout, OfElectionsInAFileWaitsForTheMeasurement) {
+  restart_all_in_a_hurry(/*file_of_c=*/elects_nobody_);
+  run_for(10s);
+  EXPECT_EQ(changes(), "");
+  EXPECT_THAT(cluster_->console().unready_reason("c"), testing::HasSubstr(refusal));
+}
+
+TEST_F(ShortTimeout, OfElectionsThatFitsIsCommittedAfterTheMeasurement) {
+  auto fitting = plan_.file;
+  change_keys(fitting, {{"timing.election_timeout_min_ms", "500"}});
+  restart_all_in_a_hurry(/*file_of_c=*/fitting);
+  run_for(10s);
+  EXPECT_EQ(changes(), "timing.election_timeout_min_ms=500");
+  EXPECT_FALSE(cluster_->console().finds(finding_code::services_not_added));
 }
 
 TEST_F(ShortTimeout, OfElectionsMustFitTheDisks) {

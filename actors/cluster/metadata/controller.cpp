@@ -192,6 +192,22 @@ class controller final : public node_actor {
     return absent;
   }
 
+  /// Returns the value for command_context::vote_time.
+  std::optional<duration> vote_time(const cluster_view& view) const {
+    // A node that has just started may lead before it has heard any heartbeat.
+    if (alive_.empty() && view.nodes.size() > 1) return std::nullopt;
+
+    const auto& speeds = node().observed->speeds;
+    auto longest = speeds.of(node().id).sync;
+    for (const auto& each : view.nodes) {
+      if (!alive_.contains(each.id)) continue;
+      const auto speed = speeds.of(each.id);
+      if (speed.round_trip == duration{}) return std::nullopt;
+      longest = std::max(longest, speed.round_trip + speed.sync);
+    }
+    return longest;
+  }
+
   // -- One step
 
   void step() {
@@ -247,7 +263,7 @@ class controller final : public node_actor {
                          .sender = pending.from.node,
                          .room = room_,
                          .uses_tls = node().access.uses_tls(),
-                         .vote_time = node().observed->speeds.vote_time()});
+                         .vote_time = vote_time(state.view)});
     } catch (const kj::Exception&) {
       pending.outcome = failure{errc::invalid_input, "the cluster command is malformed"};
     }

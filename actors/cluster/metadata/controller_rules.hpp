@@ -7,6 +7,7 @@
 #include "actors/cluster/metadata/placement/planner.hpp"
 #include "runtime/node/controller_client.hpp"
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -33,7 +34,9 @@ struct command_context {
   cluster_room room = {};
   /// The view cannot tell, because the nodes announce their keys only after the first view.
   bool uses_tls = true;
-  duration vote_time{};  ///< See speed_table::vote_time().
+  /// The longest time in which a running node answers a request for its vote, which takes a round
+  /// trip and a sync. Is nullopt until the controller has measured it.
+  std::optional<duration> vote_time = duration{};
 };
 
 /// What the controller replies to a command that it has accepted.

@@ -92,19 +92,25 @@ status check_access_change(const cluster_view& view, const std::string& previous
 /// Refuses to shorten the election timeout so far that the votes would come too late. A node starts
 /// well with such a value, so it would never fall back. Once all nodes ran it, no leader could
 /// commit a correction.
-status check_election_timeout(const std::string& previous, const timing& next, duration vote_time) {
-  if (next.election_timeout_min > vote_time) return done{};
+status check_election_timeout(const std::string& previous, const timing& next,
+                              std::optional<duration> vote_time) {
+  if (vote_time && next.election_timeout_min > *vote_time) return done{};
   auto before = parse_shared_settings(previous);
   if (!before || before->timing.election_timeout_min <= next.election_timeout_min) return done{};
+  if (!vote_time)
+    return failure{errc::conflict,
+                   "a shorter election timeout must fit the round trips, which the cluster is "
+                   "still measuring; repeat the command in a few seconds"};
   return failure{
       errc::invalid_config,
       fmt::format("timing.election_timeout_min_ms would be {}, but a vote takes up to {} ms "
                   "for a round trip and a sync; choose a longer timeout or a slower profile, or "
                   "see `status` for a slow node",
-                  next.election_timeout_min.count(), vote_time / std::chrono::milliseconds{1})};
+                  next.election_timeout_min.count(), *vote_time / std::chrono::milliseconds{1})};
 }
 
-status update_settings(cluster_view& view, versioned_text next, bool is_file, duration vote_time) {
+status update_settings(cluster_view& view, versioned_text next, bool is_file,
+                       std::optional<duration> vote_time) {
   const auto previous = view.settings.text;
   if (!next.text.empty()) next.text = with_removed_services(next.text, previous);
   const auto changed = compare_and_set(view.settings, next, view.version);
@@ -176,13 +182,11 @@ file_age age_of(const start_plan& plan, const cluster_view& view, node_id node) 
 }
 
 /// Applies `change` to a copy of the view, so that this check has the controller's rules.
-status check_change(cluster_view view, const file_change& change, duration vote_time = {}) {
+status check_change(cluster_view view, const file_change& change) {
   capnp::MallocMessageBuilder arena;
   auto command = arena.initRoot<message::ClusterCommand::Shared>();
   write_change(change, command);
-  command_context context;
-  context.vote_time = vote_time;
-  return update_shared(view, command.asReader(), context);
+  return update_shared(view, command.asReader());
 }
 
 }  // namespace
@@ -207,9 +211,9 @@ status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader
   return done{};
 }
 
-status check_shared(cluster_view view, const versioned_text& settings, const versioned_text& users,
-                    duration vote_time) {
-  return check_change(std::move(view), {settings, users}, vote_time);
+status check_shared(cluster_view view, const versioned_text& settings,
+                    const versioned_text& users) {
+  return check_change(std::move(view), {settings, users});
 }
 
 file_change change_by_file(const own_file& file, const cluster_view& view) {

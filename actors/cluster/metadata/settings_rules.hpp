@@ -16,10 +16,8 @@ namespace understudy::metadata {
 status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader command,
                      const command_context& context = {});
 
-/// Returns the reason for which update_shared() would refuse these texts, if any. `vote_time` is
-/// as in command_context.
-status check_shared(cluster_view view, const versioned_text& settings, const versioned_text& users,
-                    duration vote_time = {});
+/// Returns the reason for which update_shared() would refuse these texts, if any.
+status check_shared(cluster_view view, const versioned_text& settings, const versioned_text& users);
 
 /// The command with which a node commits its file. Both texts carry the version that they replace.
 struct file_change {

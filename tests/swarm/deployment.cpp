@@ -82,6 +82,15 @@ duration watch_period_of(const cluster_config& config) {
   return config.timing.election_timeout_min / 4;
 }
 
+/// Returns true if some partition has no other replica than that on `node`.
+bool is_only_replica(const cluster_view& view, node_id node) {
+  const std::vector only{node};
+  for (const auto& [group, placement] : view.placements)
+    for (const auto& row : placement.partitions)
+      if (row.replicas == only || row.previous == only) return true;
+  return false;
+}
+
 /// Returns true if `damage` may hide that a log has lost its end. docs/reference/recovery.md lists
 /// these cases. `has_unsynced_end` is true after a power failure, and with `durability =
 /// "interval"`.
@@ -488,6 +497,7 @@ bool deployment::try_spend_disk(const std::string& name, duration length) {
 bool deployment::try_lose_disk(const std::string& name, duration length) {
   if (!try_spend_disk(name, length)) return false;
   note(name + " loses its disk");
+  if (view()->is_provisional) damage.lost_before_init.push_back(node_id_of(name));
   excuses_.add(name, loss_cause::disk);
   // Failing reads cost nothing until a replica opens its files again.
   if (length > 0s)
@@ -571,7 +581,11 @@ bool deployment::may_need_recovery() const {
   const bool has_removed_replica =
       added && std::ranges::any_of(added->involved_nodes(),
                                    [&](node_id each) { return !current->find(each); });
+  // A node cannot tell that its previous disk was lost before the group had any data.
+  const bool has_lost_only_replica = std::ranges::any_of(
+      damage.lost_before_init, [&](node_id each) { return is_only_replica(*current, each); });
   return damage.has_lost_commits || damage.has_lost_majority || has_removed_replica ||
+         has_lost_only_replica ||
          (has_single_copies && world_.coverage().count(coverage_point::power_lost) > 0);
 }
 

@@ -54,6 +54,8 @@ struct damage {
   std::set<fault_kind> faults;
   double drift_ppm = 0;  ///< The largest difference between the rates of two clocks.
   bool has_lost_disk = false;
+  /// The nodes whose disks were lost before any node had stored the first view.
+  std::vector<node_id> lost_before_init;
   /// The nodes whose files were damaged before the cluster existed, when any loss was survivable.
   std::set<std::string> damaged_before_init;
   /// True if the operator has emptied such a node later, when a majority depended on it.

@@ -316,7 +316,7 @@ TEST_F(ShortTimeout, OfElectionsMustFitTheLongestLink) {
   cluster_->world().network().set_delay(100us, 200us);
   cluster_->world().play({{fault{{}, lasting, fault_kind::slow_links, {distant}, 50}}});
   run_for(20s);
-  EXPECT_THAT(apply(elects_nobody_), testing::HasSubstr(refusal));
+  EXPECT_THAT(apply(elects_nobody_), testing::HasSubstr("the vote of " + distant + " takes"));
 }
 
 TEST_F(ShortTimeout, OfElectionsNeedNotFitANodeThatIsDown) {

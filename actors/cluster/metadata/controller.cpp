@@ -192,20 +192,21 @@ class controller final : public node_actor {
     return absent;
   }
 
-  /// Returns the value for command_context::vote_time.
-  std::optional<duration> vote_time(const cluster_view& view) const {
+  /// Returns the value for command_context::slowest_vote.
+  std::optional<vote_time> slowest_vote(const cluster_view& view) const {
     // A node that has just started may lead before it has heard any heartbeat.
     if (alive_.empty() && view.nodes.size() > 1) return std::nullopt;
 
     const auto& speeds = node().observed->speeds;
-    auto longest = speeds.of(node().id).sync;
+    vote_time slowest{node().name, speeds.of(node().id).sync};
     for (const auto& each : view.nodes) {
       if (!alive_.contains(each.id)) continue;
       const auto speed = speeds.of(each.id);
       if (speed.round_trip == duration{}) return std::nullopt;
-      longest = std::max(longest, speed.round_trip + speed.sync);
+      const auto length = speed.round_trip + speed.sync;
+      if (length > slowest.length) slowest = {each.name, length};
     }
-    return longest;
+    return slowest;
   }
 
   // -- One step
@@ -263,7 +264,7 @@ class controller final : public node_actor {
                          .sender = pending.from.node,
                          .room = room_,
                          .uses_tls = node().access.uses_tls(),
-                         .vote_time = vote_time(state.view)});
+                         .slowest_vote = slowest_vote(state.view)});
     } catch (const kj::Exception&) {
       pending.outcome = failure{errc::invalid_input, "the cluster command is malformed"};
     }

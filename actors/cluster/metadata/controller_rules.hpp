@@ -25,6 +25,12 @@ struct cluster_metadata {
   friend bool operator==(const cluster_metadata&, const cluster_metadata&) = default;
 };
 
+/// The time in which a node answers a request for its vote, which takes a round trip and a sync.
+struct vote_time {
+  std::string voter;
+  duration length{};
+};
+
 /// The controller's knowledge besides the metadata.
 struct command_context {
   std::string cluster;       ///< The name of the cluster.
@@ -34,9 +40,8 @@ struct command_context {
   cluster_room room = {};
   /// The view cannot tell, because the nodes announce their keys only after the first view.
   bool uses_tls = true;
-  /// The longest time in which a running node answers a request for its vote, which takes a round
-  /// trip and a sync. Is nullopt until the controller has measured it.
-  std::optional<duration> vote_time = duration{};
+  /// That of the slowest running node, or nullopt until the controller has measured it.
+  std::optional<vote_time> slowest_vote = vote_time{};
 };
 
 /// What the controller replies to a command that it has accepted.

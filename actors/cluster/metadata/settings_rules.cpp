@@ -93,24 +93,24 @@ status check_access_change(const cluster_view& view, const std::string& previous
 /// well with such a value, so it would never fall back. Once all nodes ran it, no leader could
 /// commit a correction.
 status check_election_timeout(const std::string& previous, const timing& next,
-                              std::optional<duration> vote_time) {
-  if (vote_time && next.election_timeout_min > *vote_time) return done{};
+                              const std::optional<vote_time>& slowest) {
+  if (slowest && next.election_timeout_min > slowest->length) return done{};
   auto before = parse_shared_settings(previous);
   if (!before || before->timing.election_timeout_min <= next.election_timeout_min) return done{};
-  if (!vote_time)
+  if (!slowest)
     return failure{errc::conflict,
                    "a shorter election timeout must fit the round trips, which the cluster is "
                    "still measuring; repeat the command in a few seconds"};
   return failure{
       errc::invalid_config,
-      fmt::format("timing.election_timeout_min_ms would be {}, but a vote takes up to {} ms "
-                  "for a round trip and a sync; choose a longer timeout or a slower profile, or "
-                  "see `status` for a slow node",
-                  next.election_timeout_min.count(), *vote_time / std::chrono::milliseconds{1})};
+      fmt::format("timing.election_timeout_min_ms would be {}, but the vote of {} takes {} ms for "
+                  "a round trip and a sync; choose a longer timeout, or a slower profile",
+                  next.election_timeout_min.count(), slowest->voter,
+                  slowest->length / std::chrono::milliseconds{1})};
 }
 
 status update_settings(cluster_view& view, versioned_text next, bool is_file,
-                       std::optional<duration> vote_time) {
+                       const std::optional<vote_time>& slowest) {
   const auto previous = view.settings.text;
   if (!next.text.empty()) next.text = with_removed_services(next.text, previous);
   const auto changed = compare_and_set(view.settings, next, view.version);
@@ -124,7 +124,7 @@ status update_settings(cluster_view& view, versioned_text next, bool is_file,
     return failure{errc::invalid_config,
                    "cluster.profile is missing, but the nodes are not on loopback; set the profile "
                    "that `settings show` prints"};
-  if (auto fits = check_election_timeout(previous, config->timing, vote_time); !fits) return fits;
+  if (auto fits = check_election_timeout(previous, config->timing, slowest); !fits) return fits;
 
   // The planner reads these two settings from the view.
   view.rebuild_after_ms = static_cast<std::uint32_t>(config->moves.rebuild_after.count());
@@ -197,7 +197,8 @@ status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader
   auto updated = update_users(view, read_text(command.getUsers()));
   const bool is_file = command.getFileHash() != 0;
   if (updated)
-    updated = update_settings(view, read_text(command.getSettings()), is_file, context.vote_time);
+    updated =
+        update_settings(view, read_text(command.getSettings()), is_file, context.slowest_vote);
   if (updated) updated = add_groups(view, command.getPlacements());
   if (!updated) return updated.error();
   if (const auto allowed = check_groups_allow_witnesses(view); !allowed) return allowed;

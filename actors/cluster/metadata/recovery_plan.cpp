@@ -90,6 +90,17 @@ bool has_leader_or_majority(const surviving_replicas& replicas, const assignment
                              [&](const auto& each) { return can_lead(each.first, replicas, row); });
 }
 
+/// Returns true if a multi-writer replica has found that neither it nor any peer has data. It then
+/// waits for the operator. A replica with damaged files does not count, because it is not
+/// incomplete.
+bool has_lost_all_copies(const surviving_replicas& replicas) {
+  return std::ranges::any_of(replicas, [](const auto& each) {
+    const auto& [node, replica] = each;
+    return replica.getIncomplete() &&
+           read_condition(replica).cause == condition_cause::ONLY_COPY_LOST;
+  });
+}
+
 /// Returns a running node of `row` whose program lacks `service`, as after a rollback, or null.
 ///
 /// The view also records which services a node lacks. But that may be out of date, because the view
@@ -276,14 +287,16 @@ class recovery_planner {
           std::ranges::count_if(nodes, [this](node_id each) { return survives(each); });
       return !nodes.empty() && 2 * count <= std::ssize(nodes);
     };
-    if (!lacks_majority(row.replicas) && !lacks_majority(row.previous) &&
-        !waits_for_lost_node(row, replicas_[{name, index}]))
-      return check_loaded(name, row, replicas_[{name, index}]);
+    const auto& replicas = replicas_[{name, index}];
+    const bool is_empty = has_lost_all_copies(replicas);
+    if (!is_empty && !lacks_majority(row.replicas) && !lacks_majority(row.previous) &&
+        !waits_for_lost_node(row, replicas))
+      return check_loaded(name, row, replicas);
 
     // The group needs a recovery. Tell the operator what it keeps.
     std::vector<std::string> names;
     for (const auto each : row.involved_nodes())
-      if (survives(each)) names.push_back(view_.find(each)->name);
+      if (survives(each) && !is_empty) names.push_back(view_.find(each)->name);
     std::string outcome;
     if (view_.placements.at(name).is_lease())
       outcome =

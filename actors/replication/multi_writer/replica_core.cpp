@@ -306,15 +306,23 @@ void replica_core::stop_serving() {
   enter(replica_phase::catching_up);
 }
 
+/// Returns true if the partition has had data, and all its replicas now have new directories.
+bool replica_core::are_all_copies_lost(const peer_table::summary& peers) const {
+  const auto& log = open_->data->log();
+  const bool is_new = !log.is_initialized() && log.last_index().is_none();
+  return group_.existing && is_new && role() == replica_role::replica && !is_switching_in() &&
+         peers.initialized == 0 && peers.uncontacted.empty();
+}
+
 std::string replica_core::bootstrap_reason(const peer_table::summary& peers) const {
   const auto& log = open_->data->log();
   // Only a new directory without any initialized peer depends on the other nodes.
   if (role() != replica_role::replica || is_switching_in()) return {};
   if (log.is_initialized() || peers.initialized > 0) return {};
 
+  if (are_all_copies_lost(peers)) return no_data_text(group_.service.name());
+  if (peers.uncontacted.empty()) return {};
   const bool empty = log.last_index().is_none();
-  if (peers.uncontacted.empty())
-    return group_.existing && empty ? no_data_text(group_.service.name()) : std::string{};
   const auto missing = names_of(self_.node(), peers.uncontacted);
   return empty ? waiting_for_nodes_text(missing)
                : waiting_for_nodes_text(missing,
@@ -626,14 +634,14 @@ void replica_core::run_export_step(const export_snapshot& request) {
 // -- Status and shutdown
 
 replica_facts replica_core::collect_facts(const routing_facts& routing) const {
-  // A replica without peers initializes an empty directory at once, unless the partition has had
-  // data. If the directory stays uninitialized, the only copy of that data is therefore lost.
-  const bool stays_empty = open_ && !open_->data->log().is_initialized() &&
-                           time_in_phase() >= election_grace(self_.node().timing);
+  const bool is_only_copy_damaged =
+      phase_ == replica_phase::damaged && group_.assignment.involved_nodes().size() == 1;
+  // After a forced recovery, the replicas need a moment to start empty.
+  const bool stays_empty = open_ && time_in_phase() >= election_grace(self_.node().timing) &&
+                           are_all_copies_lost(open_->replication.peers().summarize());
   replica_facts facts{.node = self_.node().id,
                       .phase = is_merging() ? replica_phase::catching_up : phase_,
-                      .is_only_copy_lost = (phase_ == replica_phase::damaged || stays_empty) &&
-                                           group_.assignment.involved_nodes().size() == 1,
+                      .is_only_copy_lost = is_only_copy_damaged || stays_empty,
                       .is_caught_up = catch_up_.is_caught_up(),
                       .routing = routing};
   if (!open_) return facts;

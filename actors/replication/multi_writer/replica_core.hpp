@@ -130,6 +130,7 @@ class replica_core {
   void on_durable();
   void rebuild_if_possible(message::SyncStatus::Reader status, const sender& from);
   void enter(replica_phase next);
+  bool are_all_copies_lost(const peer_table::summary& peers) const;
   void bootstrap();
   void initialize();
   void tick();

@@ -172,6 +172,28 @@ TEST(Recover, StartsAPartitionWithoutASurvivorEmpty) {
   }
 }
 
+class WipedReplicas : public testing::TestWithParam<replication_pattern> {};
+INSTANTIATE_TEST_SUITE_P(Patterns, WipedReplicas, placed_patterns);
+
+TEST_P(WipedReplicas, StartEmptyAfterARecoveryIfNoneHasData) {
+  using name_list = std::vector<std::string>;
+  for (const auto& wiped : {name_list{"d"}, name_list{"d", "e"}}) {
+    SCOPED_TRACE(wiped.size());
+    auto options = options_for(GetParam(), 5, 5);
+    options.replicas = static_cast<std::uint32_t>(wiped.size());
+    operated_cluster run{options};
+    for (const auto& name : wiped) run.node(name).restart_empty();
+    EXPECT_EQ(run.await_status("the command recover", 20s), "");
+    EXPECT_THAT(run.console.recover({}), HasSubstr("courier/3 has no surviving replica"));
+    EXPECT_EQ(run.settle(), "");
+    EXPECT_EQ(run.await_healthy(), "");
+    const auto kept = run.increment("c", 2);
+    EXPECT_GT(kept, 0);
+    EXPECT_LT(kept, counters);
+    EXPECT_EQ(run.increment("c", 2), counters - kept);
+  }
+}
+
 TEST(Recover, KeepsOnlyAsManyWitnessesAsCanVote) {
   auto options = five_voters();
   options.witnesses = 2;

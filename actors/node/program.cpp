@@ -468,7 +468,7 @@ caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
                                                   disk_limit::log_reserve_of(complete));
   node->access.authenticate = shared.application.authenticate;
   load_crashes(*node, shared.application.version,
-               start_values_of(origin_of(*shared.config).shared_settings));
+               start_values_of(origin_of(*shared.config).shared_settings, shared.config.get()));
 
   // Complete the plan with the objects that belong to this node, and outlast its actors' restarts.
   auto plan = std::make_shared<node_plan>(shared);

@@ -194,6 +194,14 @@ bool settings_difference::is_live() const {
   return row != nullptr && row->effect == takes_effect::at_once;
 }
 
+bool settings_difference::is_used_by(const cluster_config& node) const {
+  // The name is the second part of a key such as "service.kv.replicas".
+  const auto dot = key.find('.');
+  const auto name = key.substr(dot + 1, key.find('.', dot + 1) - dot - 1);
+  if (key.starts_with("service.")) return node.find_service(name) != nullptr;
+  return !key.starts_with("singleton.") || node.find_singleton(name) != nullptr;
+}
+
 std::string settings_difference::describe() const {
   const auto shown = [](const std::string& value) { return value.empty() ? "(not set)" : value; };
   return key + ": " + shown(before) + " -> " + shown(after);
@@ -225,10 +233,12 @@ std::uint64_t hash_settings(const std::string& text) {
   return lines.empty() ? 0 : XXH3_64bits(lines.data(), lines.size());
 }
 
-std::string start_values_of(const std::string& text) {
+std::string start_values_of(const std::string& text, const cluster_config* node) {
   std::string lines;
-  for (const auto& each : compare_settings("", text))
-    if (!each.is_live()) lines += each.key + "=" + each.after + "\n";
+  for (const auto& each : compare_settings("", text)) {
+    const bool is_used = node == nullptr || each.is_used_by(*node);
+    if (is_used && !each.is_live()) lines += each.key + "=" + each.after + "\n";
+  }
   return lines;
 }
 

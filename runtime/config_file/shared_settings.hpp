@@ -32,6 +32,8 @@ struct settings_difference {
 
   /// Returns true if a running node follows a change of the key.
   bool is_live() const;
+  /// Returns false for the keys of a service or singleton that `node` does not run.
+  bool is_used_by(const cluster_config& node) const;
   /// Returns "KEY: BEFORE -> AFTER".
   std::string describe() const;
 };
@@ -48,7 +50,10 @@ std::uint64_t hash_settings(const std::string& text);
 
 /// Returns the values of `text` that take effect only at a start, as lines of text. Nodes that have
 /// the same lines run with the same settings, whenever they have started.
-std::string start_values_of(const std::string& text);
+///
+/// With `node`, omits the values that this node does not use. The stored settings keep the table of
+/// a removed service, whereas a file does not.
+std::string start_values_of(const std::string& text, const cluster_config* node = nullptr);
 
 /// Returns the keys of `differences`.
 std::vector<std::string> keys_of(const std::vector<settings_difference>& differences);

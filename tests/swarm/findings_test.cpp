@@ -2,6 +2,7 @@
 // so each plan is written out, and runs with a few seeds for the timing.
 #include "actors/cluster/metadata/founder.hpp"
 #include "actors/node/start_progress.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/settings/start_record.hpp"
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/deployment.hpp"
@@ -581,6 +582,27 @@ TEST(Findings, AMajorityOfTheNodesIsNoMajorityOfTheMetadataGroup) {
   world.node("b").kill();
   world.run_for(5s);
   EXPECT_FALSE(hears_majority(*snapshot_of(world.node("d"))));
+}
+
+// The stored settings keep the table of a removed service, which the file of the empty node lacks.
+// The nodes took each other's crashes for those of another release, and parked less.
+TEST(Findings, AServiceThatNoNodeRunsMakesNoOtherRelease) {
+  deployment cluster{plan_for("abc", {{"service.kv", {}}, {"service.counter", {}}})};
+  auto& world = cluster.world();
+  world.run_for(2s);
+  for (auto& [name, host] : cluster.machines) {
+    host.file.shared.erase("service.counter");
+    world.node(name).restart();
+    world.run_for(2s);
+  }
+  // Without its peers, a cannot fetch the stored settings before its start.
+  for (const auto* name : {"b", "c"}) world.node(name).kill();
+  world.node("a").restart_empty();
+  world.run_for(2s);
+  for (const auto* name : {"b", "c"}) world.node(name).start();
+  world.run_for(2s);
+  EXPECT_EQ(world.node("a").context()->crashes->release(),
+            world.node("b").context()->crashes->release());
 }
 
 TEST(Findings, InitOutlastsAShortRequestTimeout) {

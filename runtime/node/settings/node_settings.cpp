@@ -10,15 +10,6 @@ namespace understudy {
 
 namespace {
 
-/// Returns false for the keys of a service or singleton that the node does not run.
-bool is_used_by(const cluster_config& node, const std::string& key) {
-  // The name is the second part of a key such as "service.kv.replicas".
-  const auto dot = key.find('.');
-  const auto name = key.substr(dot + 1, key.find('.', dot + 1) - dot - 1);
-  if (key.starts_with("service.")) return node.find_service(name) != nullptr;
-  return !key.starts_with("singleton.") || node.find_singleton(name) != nullptr;
-}
-
 /// Returns the plan of `started`. A test may have filled in the configuration without one.
 start_plan plan_of(const cluster_config& started) {
   if (const auto& plan = origin_of(started).plan) return *plan;
@@ -120,7 +111,7 @@ void node_settings::adopt_settings(snapshot& next) {
   // Only a key that this node uses, and cannot follow while it runs, calls for a restart.
   auto differences = compare_settings(origin_of(started_).shared_settings, text);
   std::erase_if(differences, [this](const settings_difference& each) {
-    return each.is_live() || !is_used_by(started_, each.key);
+    return each.is_live() || !each.is_used_by(started_);
   });
   next.restart_keys = keys_of(differences);
 

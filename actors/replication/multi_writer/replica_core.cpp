@@ -310,8 +310,11 @@ void replica_core::stop_serving() {
 bool replica_core::are_all_copies_lost(const peer_table::summary& peers) const {
   const auto& log = open_->data->log();
   const bool is_new = !log.is_initialized() && log.last_index().is_none();
-  return group_.existing && is_new && role() == replica_role::replica && !is_switching_in() &&
-         peers.initialized == 0 && peers.uncontacted.empty();
+  if (!group_.existing || !is_new || role() != replica_role::replica || is_switching_in())
+    return false;
+  // A peer that is out of reach may have got its directory back.
+  const bool reaches_all = peers.reachable + 1 >= group_.replicas().size();
+  return reaches_all && peers.uncontacted.empty() && peers.initialized == 0;
 }
 
 std::string replica_core::bootstrap_reason(const peer_table::summary& peers) const {

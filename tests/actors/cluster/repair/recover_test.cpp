@@ -194,6 +194,25 @@ TEST_P(WipedReplicas, StartEmptyAfterARecoveryIfNoneHasData) {
   }
 }
 
+// Node d has last heard that e is empty too.
+TEST(Recover, LeavesAPartitionWhoseDataHasReturnedBehindACutLink) {
+  auto options = options_for(replication_pattern::leaderless, 5, 5);
+  options.replicas = 2;
+  operated_cluster run{options};
+  const auto volume = run.node("e").disk().back_up();
+  for (const auto* name : {"d", "e"}) run.node(name).restart_empty();
+  ASSERT_EQ(run.await_status("the command recover", 20s), "");
+
+  run.world.network().cut("d", "e");
+  run.world.network().cut("e", "d");
+  run.node("e").crash();
+  run.node("e").disk().restore(volume, /*copied=*/true);
+  run.node("e").start();
+  run.world.run_for(20s);
+  EXPECT_THAT(run.console.status(), Not(HasSubstr("no node has any data")));
+  EXPECT_EQ(run.console.recover({}), "no group lacks a majority");
+}
+
 TEST(Recover, KeepsOnlyAsManyWitnessesAsCanVote) {
   auto options = five_voters();
   options.witnesses = 2;

@@ -112,6 +112,7 @@ void speed_monitor::on_heartbeat(const peer& from, message::Heartbeat::Reader he
   if (other.incarnation != heartbeat.getIncarnation()) {
     other = {};
     other.incarnation = heartbeat.getIncarnation();
+    other.first_received_at = now;
     other.round_trip_gauge = node_.metrics->make_gauge(
         round_trip_metric, "Round trip of the heartbeats to the node", {{"node", from.name}});
   }
@@ -188,6 +189,8 @@ bool speed_monitor::evaluate() {
   speeds[node_.id].round_trip = own_.round_trip.high;
   for (auto& [id, other] : peers_) {
     speeds[id].round_trip = other.link.expected_round_trip();
+    speeds[id].jitter = other.link.times().jitter.high;
+    speeds[id].measured_since = other.first_received_at;
     other.round_trip_gauge.set(std::chrono::duration<double>{speeds[id].round_trip}.count());
   }
   sync_gauge_.set(std::chrono::duration<double>{own_.sync.high}.count());

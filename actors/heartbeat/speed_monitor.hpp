@@ -35,6 +35,7 @@ class speed_monitor {
     std::uint64_t sequence = 0;
     std::uint32_t sent = 0;  ///< The timestamp of the peer's last heartbeat.
     time_point received_at;
+    time_point first_received_at;  ///< From the peer's current process.
     link_meter link;
     node_times reported;
     disk_load_meter disk_load;

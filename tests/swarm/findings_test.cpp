@@ -2,6 +2,7 @@
 // so each plan is written out, and runs with a few seeds for the timing.
 #include "actors/cluster/metadata/founder.hpp"
 #include "actors/node/start_progress.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/settings/start_record.hpp"
 #include "tests/swarm/cluster_operator.hpp"
@@ -603,6 +604,18 @@ TEST(Findings, AServiceThatNoNodeRunsMakesNoOtherRelease) {
   world.run_for(2s);
   EXPECT_EQ(world.node("a").context()->crashes->release(),
             world.node("b").context()->crashes->release());
+}
+
+TEST(Findings, AControllerThatHearsNobodyShortensTheElectionTimeout) {
+  auto plan = plan_for("ab", {{"service.kv", {}}});
+  deployment cluster{plan};
+  cluster.world().run_for(2s);
+  cluster.world().node("b").kill();
+  cluster.world().run_for(20s);
+  plan.file.shared["timing"]["election_timeout_min_ms"] = "100";
+  const versioned_text text{plan.file.parse()->file_settings(), cluster.view()->settings.version};
+  const auto fill = [&](auto out) { write_text(text, out.initUpdateShared().initSettings()); };
+  EXPECT_EQ(cluster.console().command(fill), "");
 }
 
 TEST(Findings, InitOutlastsAShortRequestTimeout) {

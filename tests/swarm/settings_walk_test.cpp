@@ -142,8 +142,13 @@ class SettingsChange : public Rollout {
     const versioned_text text{next.parse()->file_settings(), cluster_->view()->settings.version};
     if (const auto valid = settings_of_node("a").check(*cluster_->view(), text, false); !valid)
       return valid.error().text;
-    return cluster_->console().command(
-        [&](auto command) { write_text(text, command.initUpdateShared().initSettings()); });
+    const auto fill = [&](auto out) { write_text(text, out.initUpdateShared().initSettings()); };
+    auto error = cluster_->console().command(fill);
+    for (int i = 0; i < 20 && error.ends_with("repeat the command in a few seconds"); ++i) {
+      run_for(1s);
+      error = cluster_->console().command(fill);
+    }
+    return error;
   }
 
   void restart_as_advised() {
@@ -319,6 +324,12 @@ TEST_F(ShortTimeout, OfElectionsMustFitTheLongestLink) {
   EXPECT_THAT(apply(elects_nobody_), testing::HasSubstr("the vote of " + distant + " takes"));
 }
 
+TEST_F(ShortTimeout, OfElectionsMustFitTheSlowRoundTripsOfALink) {
+  cluster_->world().network().set_delay(1ms, 60ms);
+  run_for(20s);
+  EXPECT_THAT(apply(elects_nobody_), testing::HasSubstr(refusal));
+}
+
 TEST_F(ShortTimeout, OfElectionsNeedNotFitANodeThatIsDown) {
   const std::string distant = cluster_->console().health().metadata.controller == "c" ? "b" : "c";
   cluster_->world().network().set_delay(100us, 200us);
@@ -343,6 +354,16 @@ TEST_F(ShortTimeout, OfElectionsThatFitsIsCommittedAfterTheMeasurement) {
   run_for(10s);
   EXPECT_EQ(changes(), "timing.election_timeout_min_ms=500");
   EXPECT_FALSE(cluster_->console().finds(finding_code::services_not_added));
+}
+
+// With these heartbeats, the measurement would take 40 minutes.
+TEST_F(SettingsChange, RareHeartbeatsDelayNoShorterElectionTimeoutForLong) {
+  create_cluster({{"timing.heartbeat_ms", "60000"},
+                  {"timing.heartbeat_timeout_ms", "300000"},
+                  {"timing.election_timeout_min_ms", "1000"}});
+  auto shorter = plan_.file;
+  change_keys(shorter, {{"timing.election_timeout_min_ms", "500"}});
+  EXPECT_EQ(apply(shorter), "");
 }
 
 TEST_F(ShortTimeout, OfElectionsMustFitTheDisks) {

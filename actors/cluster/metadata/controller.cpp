@@ -46,6 +46,9 @@ constexpr duration step_delay = std::chrono::milliseconds{20};
 constexpr std::size_t controller_commands_max = 256;
 /// The interval between two requests for a node's room, and the longest wait for the first reply.
 constexpr duration room_poll_interval = std::chrono::seconds{1};
+/// The longest wait for the measurement of a link, which takes 10 s in the slowest profile. It
+/// follows no setting, because the waiting command may undo that setting.
+constexpr duration measurement_wait_max = std::chrono::seconds{15};
 /// The maximum number of stuck moves that the status reports.
 constexpr std::size_t noticed_moves_max = 3;
 
@@ -194,16 +197,19 @@ class controller final : public node_actor {
 
   /// Returns the value for command_context::slowest_vote.
   std::optional<vote_time> slowest_vote(const cluster_view& view) const {
+    const auto is_recent = [this](time_point start) {
+      return now() - std::max(start, started_at_) < measurement_wait_max;
+    };
     // A node that has just started may lead before it has heard any heartbeat.
-    if (alive_.empty() && view.nodes.size() > 1) return std::nullopt;
+    if (alive_.empty() && view.nodes.size() > 1 && is_recent(started_at_)) return std::nullopt;
 
     const auto& speeds = node().observed->speeds;
     vote_time slowest{node().name, speeds.of(node().id).sync};
     for (const auto& each : view.nodes) {
       if (!alive_.contains(each.id)) continue;
       const auto speed = speeds.of(each.id);
-      if (speed.round_trip == duration{}) return std::nullopt;
-      const auto length = speed.round_trip + speed.sync;
+      if (speed.jitter == duration{} && is_recent(speed.measured_since)) return std::nullopt;
+      const auto length = speed.round_trip + speed.jitter + speed.sync;
       if (length > slowest.length) slowest = {each.name, length};
     }
     return slowest;
@@ -521,6 +527,7 @@ class controller final : public node_actor {
   std::deque<command> finished_;  ///< The latest results, from which a repeat is answered.
   /// The newest report by group, partition and node.
   std::map<std::tuple<std::string, std::uint32_t, node_id>, move_report> reports_;
+  const time_point started_at_ = now();
   std::set<node_id> alive_;
   std::map<node_id, time_point> absent_since_;
 };

@@ -25,7 +25,7 @@ struct cluster_metadata {
   friend bool operator==(const cluster_metadata&, const cluster_metadata&) = default;
 };
 
-/// The time in which a node answers a request for its vote, which takes a round trip and a sync.
+/// The time in which a node answers a request for its vote: a slow round trip, and a sync.
 struct vote_time {
   std::string voter;
   duration length{};

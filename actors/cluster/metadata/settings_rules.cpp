@@ -103,8 +103,8 @@ status check_election_timeout(const std::string& previous, const timing& next,
                    "still measuring; repeat the command in a few seconds"};
   return failure{
       errc::invalid_config,
-      fmt::format("timing.election_timeout_min_ms would be {}, but the vote of {} takes {} ms for "
-                  "a round trip and a sync; choose a longer timeout, or a slower profile",
+      fmt::format("timing.election_timeout_min_ms would be {}, but the vote of {} takes up to "
+                  "{} ms for a round trip and a sync; choose a longer timeout, or a slower profile",
                   next.election_timeout_min.count(), slowest->voter,
                   slowest->length / std::chrono::milliseconds{1})};
 }

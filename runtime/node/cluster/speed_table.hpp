@@ -20,7 +20,9 @@ namespace understudy {
 struct node_speed {
   /// From the local node to this node. For the local node itself, to the nearest majority.
   duration round_trip{};
+  duration jitter{};  ///< How much longer the slow round trips to this node take.
   duration sync{};
+  time_point measured_since{};  ///< The first heartbeat from this node's current process.
   bool is_impaired = false;  ///< True if the node has, or recently had, a slow disk or lossy links.
   bool is_distant = false;   ///< True if the node is, or recently was, far from the majority.
   /// True if the local node is slow right now, and this node is much faster in that respect.

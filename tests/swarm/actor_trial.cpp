@@ -503,9 +503,15 @@ void actor_trial::drill_crash_loop(const std::string& actor, bool is_everywhere)
   const auto cured_at = world().now() + random_.between(3s, 20s) + 4 * slack();
   break_start(actor, is_everywhere ? cluster_.members() : names{host}, cured_at - world().now());
   world().run_for(1s + slack());
+  // A preferred node may have taken the singleton back before it has failed often.
+  const auto* successor = actor == "chief" && !is_everywhere ? running(actor) : nullptr;
+  const bool has_returned =
+      successor != nullptr &&
+      successor->priority > understudy::priority_of(node_id_of(host), cluster_.view()->priorities);
   // A singleton that runs on another node no longer fails.
   for (const auto end = is_everywhere || actor != "chief" ? cured_at : world().now() + 1s;
-       world().now() < end; world().run_for(std::min<duration>(1s, end - world().now()))) {
+       world().now() < end && !has_returned;
+       world().run_for(std::min<duration>(1s, end - world().now()))) {
     const auto names_actor = [&](const finding& each) {
       return each.code == finding_code::actor_failing && each.values.at(0) == actor &&
              each.values.at(1).starts_with(planned_exception);

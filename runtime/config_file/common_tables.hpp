@@ -35,9 +35,9 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
 void check_anonymous_access(const toml_reader& file, const cluster_config& config,
                             const std::vector<std::string>& public_keys);
 
-/// Checks the `[service.NAME]` tables of `file` by the rules for a file, which are stricter than
-/// those for stored settings.
-void check_services_as_in_file(const toml_reader& file, const timing& timing);
+/// Checks `[timing]` and the `[service.NAME]` tables of `file` by the rules for a file, which are
+/// stricter than those for stored settings.
+void check_as_in_file(const toml_reader& file, const timing& timing);
 
 /// Reads a whole configuration whose only `[[node]]` table belongs to a node that takes its
 /// settings from the cluster. `other_nodes` are the remaining nodes of the cluster view.

@@ -58,8 +58,23 @@ std::vector<std::string> admit_retired_keys(const toml_reader& from, std::string
 
 // -- Timing
 
-void read_timing(const toml_reader& from, timing& out) {
+/// Refuses the timeouts that only stored settings may have.
+void check_timeout_bounds(const toml_reader& from, const timing& values) {
+  const auto require = [&](const char* key, std::chrono::milliseconds value, int min, int max) {
+    if (value.count() < min || value.count() > max)
+      from.fail(key, "must be from " + std::to_string(min) + " to " + std::to_string(max) +
+                         ", is " + std::to_string(value.count()));
+  };
+  // Timers run at a quarter of a timeout, which must not round to 0 ms.
+  require("heartbeat_timeout_ms", values.heartbeat_timeout, 4, 3'600'000);
+  require("request_timeout_ms", values.request_timeout, 4, 3'600'000);
+  // A cluster needs a leader to change its settings, so the wait for one must stay bearable.
+  require("election_timeout_min_ms", values.election_timeout_min, 1, 60'000);
+}
+
+void read_timing(const toml_reader& from, timing& out, bool is_stored) {
   read_whole_table(from, timing_keys(), out);
+  if (!is_stored) check_timeout_bounds(from, out);
   // A node must not give up on work for which a client still waits.
   out.is_stall_timeout_set = from.has("stall_timeout_ms");
   if (!out.is_stall_timeout_set)
@@ -412,7 +427,8 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
     for (auto& each : admit_retired_keys(*cluster, "cluster", config.is_received()))
       keys.push_back(std::move(each));
   read_cluster_table(from, keys, find_setting("cluster.profile")->choices, config);
-  if (const auto table = from.table("timing")) read_timing(*table, config.timing);
+  if (const auto table = from.table("timing"))
+    read_timing(*table, config.timing, config.is_received());
   if (const auto table = from.table("link")) read_whole_table(*table, link_keys(), config.link);
   if (const auto table = from.table("log")) read_whole_table(*table, log_keys(), config.log);
   if (const auto table = from.table("moves")) read_whole_table(*table, move_keys(), config.moves);
@@ -441,7 +457,8 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
 
 }  // namespace
 
-void check_services_as_in_file(const toml_reader& file, const timing& timing) {
+void check_as_in_file(const toml_reader& file, const timing& timing) {
+  if (const auto table = file.table("timing")) check_timeout_bounds(*table, timing);
   for (const auto& [name, from] : file.tables_of("service"))
     (void)read_service(name, from, timing, {}, /*is_stored=*/false);
 }

@@ -17,10 +17,6 @@ constexpr std::int64_t byte_setting_max = std::int64_t{1} << 40;
 /// The bounds of most sizes and rates in bytes.
 constexpr setting_bounds byte_bounds{std::int64_t{1} << 16, byte_setting_max};
 constexpr setting_bounds up_to_an_hour{1, hour_ms};
-/// Timers run at a quarter of a timeout, which must not round to 0 ms.
-constexpr setting_bounds timeout_bounds{4, hour_ms};
-/// A cluster needs a leader to change its settings, so the wait for one must stay bearable.
-constexpr setting_bounds election_bounds{1, 60'000};
 constexpr std::int64_t day_seconds = 86'400;
 
 template <class Config>
@@ -61,13 +57,12 @@ const setting_rows<timing>& timing_keys() {
   using namespace setting_row;
   static const auto& rows = keep_rows<timing>({
       length<milliseconds>("heartbeat_ms", &timing::heartbeat, up_to_an_hour),
-      length<milliseconds>("heartbeat_timeout_ms", &timing::heartbeat_timeout, timeout_bounds),
+      length<milliseconds>("heartbeat_timeout_ms", &timing::heartbeat_timeout, up_to_an_hour),
       number("phi_threshold", &timing::phi_threshold, {1, 100}, "8"),
       length<milliseconds>("leader_heartbeat_ms", &timing::leader_heartbeat, up_to_an_hour),
-      length<milliseconds>("election_timeout_min_ms", &timing::election_timeout_min,
-                           election_bounds),
+      length<milliseconds>("election_timeout_min_ms", &timing::election_timeout_min, up_to_an_hour),
       length<milliseconds>("stall_timeout_ms", &timing::stall_timeout, up_to_an_hour),
-      length<milliseconds>("request_timeout_ms", &timing::request_timeout, timeout_bounds),
+      length<milliseconds>("request_timeout_ms", &timing::request_timeout, up_to_an_hour),
   });
   return rows;
 }

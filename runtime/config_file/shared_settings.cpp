@@ -133,11 +133,10 @@ result<cluster_config> parse_settings_as(const std::string& text, const config_s
   }
 }
 
-/// Fails if a service in `text` has a value that only stored settings may have. `text` must be
-/// valid TOML.
+/// Fails if `text` has a value that only stored settings may have. `text` must be valid TOML.
 status check_no_retired_values(const std::string& text, const timing& timing) try {
   const std::string file = "the settings";
-  check_services_as_in_file({toml::parse(text), "", file}, timing);
+  check_as_in_file({toml::parse(text), "", file}, timing);
   return done{};
 } catch (const config_error& error) {
   return failure{errc::invalid_config, error.what()};

@@ -29,6 +29,20 @@ TEST(SharedSettings, HaveTheSameStartValuesAfterALiveChange) {
   EXPECT_NE(start_values_of(settings + "log.retain_bytes = 0"), start_values_of(settings));
 }
 
+// Earlier releases have stored such values, and an upgraded node must start with them.
+TEST(SharedSettings, MayKeepATimeoutThatNoChangeMayIntroduce) {
+  const std::string usual = "[cluster]\nname = 'x'\n[timing]\nheartbeat_ms = 1\n";
+  for (const auto* value : {"election_timeout_min_ms = 120000\n", "heartbeat_timeout_ms = 3\n",
+                            "request_timeout_ms = 3\n"}) {
+    SCOPED_TRACE(value);
+    const auto stored = usual + value;
+    EXPECT_TRUE(parse_shared_settings(stored));
+    EXPECT_TRUE(check_settings_change(stored, stored + "phi_threshold = 9"));
+    EXPECT_TRUE(check_settings_change(stored, usual));
+    EXPECT_FALSE(check_settings_change(usual, stored));
+  }
+}
+
 TEST(SharedSettings, HaveAHashOfOnlyTheirValuesThatNeverChanges) {
   const std::string rest = "[timing]\nphi_threshold = 7.5\n[[backend]]\nport = 1\nname = 'a'\n";
   const auto hash = hash_settings("[cluster]\nname = 'x'\nusers = 'here'\n" + rest);

@@ -40,10 +40,6 @@ class GuardFailover : public ::testing::Test {
                                  .has_address = has_address});
     ::setenv("TEST_DIRECTORY", hosts_->directory().c_str(), 1);
   }
-  void start_both() {
-    hosts_->start_all();
-    ASSERT_TRUE(hosts_->answered_by("a"));
-  }
   /// Takes the port of `host` out of the switch, or puts it back. The link stays up.
   void set_forwarding(const std::string& host, bool forwards) {
     hosts_->net().ip(
@@ -82,7 +78,7 @@ class GuardFailover : public ::testing::Test {
 
 TEST_F(GuardFailover, FencedNodeWaitsBehindABlockedPort) {
   create(logging_role_hooks() + logging_hook("fence"));
-  start_both();
+  ASSERT_TRUE(hosts_->start_group());
   ASSERT_TRUE(hosts_->log_has("a", "<hook active>"));  // The address is up before the hook runs.
   hosts_->kill("a");
   ASSERT_TRUE(hosts_->answered_by("b"));
@@ -113,7 +109,7 @@ TEST_F(GuardFailover, OperatorOverrulesTheWait) {
 
 TEST_F(GuardFailover, StandbyListensBehindABlockedPort) {
   create(logging_role_hooks());
-  start_both();
+  ASSERT_TRUE(hosts_->start_group());
   hosts_->kill("b");
   set_forwarding("b", false);
   hosts_->start("b");
@@ -128,7 +124,7 @@ TEST_F(GuardFailover, StandbyWithAFullDiskTakesOver) {
   const auto data = hosts_->directory() + "/b";
   const small_disk disk{data, "64k"};
   ASSERT_TRUE(disk.mounted());
-  start_both();
+  ASSERT_TRUE(hosts_->start_group());
   ASSERT_TRUE(status_shows("a", "healthy: ")) << output_;
   EXPECT_EQ(hosts_->stop("b"), 0);
   std::filesystem::remove_all(data + "/vip");  // Overwriting the lease file needs no space.
@@ -159,7 +155,7 @@ TEST_F(GuardFailover, RunsNoHookFaultBesideAHealthyServer) {
   create(logging_role_hooks() +
          "[server.web]\ncheck = { type = 'command', command = ['/bin/sleep', '0.3'], "
          "interval_ms = 20000, timeout_ms = 20000 }\n");
-  start_both();
+  ASSERT_TRUE(hosts_->start_group());
   EXPECT_TRUE(status_shows("a", "healthy: ")) << output_;
   EXPECT_EQ(hosts_->stop("b"), 0);
   EXPECT_EQ(hosts_->stop("a"), 0);
@@ -169,7 +165,7 @@ TEST_F(GuardFailover, RunsNoHookFaultBesideAHealthyServer) {
 
 TEST_F(GuardFailover, StatusSaysWhyNoNodeCouldTakeOver) {
   create("");
-  start_both();
+  ASSERT_TRUE(hosts_->start_group());
   EXPECT_EQ(guard("a", {"maintenance", "--node", "b", "on"}), 0);
   EXPECT_TRUE(status_shows("a",
                            "degraded: no node could take over vip from a: b: the node is in "
@@ -180,7 +176,7 @@ TEST_F(GuardFailover, StatusSaysWhyNoNodeCouldTakeOver) {
 
 TEST_F(GuardFailover, StatusNamesASplitBrain) {
   create("");
-  start_both();
+  ASSERT_TRUE(hosts_->start_group());
   run_command({"ip", "netns", "exec", hosts_->net().namespace_of("b"), "nft",
                "add table ip t; add chain ip t c { type filter hook input priority 0; }; "
                "add rule ip t c udp dport 7101 drop; "

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 #include <csignal>
 #include <cstdlib>
@@ -17,6 +18,17 @@ namespace {
 std::string guard_program() {
   const auto* other = std::getenv("UNDERSTUDY_GUARD");
   return other != nullptr ? other : GUARD_PROGRAM;
+}
+
+/// Returns the column ACTIVE in the row of `host`, given the output of `guard status`.
+std::string active_node_of(const std::string& host, const std::string& table) {
+  std::istringstream lines{table};
+  for (std::string line; std::getline(lines, line);) {
+    std::string node, role, epoch, active;
+    std::istringstream{line} >> node >> role >> epoch >> active;
+    if (node == host) return active;
+  }
+  return {};
 }
 
 }  // namespace
@@ -86,6 +98,20 @@ void guard_hosts::start(const std::string& host) {
 
 void guard_hosts::start_all() {
   for (const auto& host : hosts()) start(host);
+}
+
+bool guard_hosts::start_group() {
+  start_all();
+  if (!answered_by("a")) return false;
+
+  // The address can answer before the first heartbeat of the active node has arrived. A standby
+  // that lost node a in between would take over too, but with "no node was active" as the reason.
+  return eventually([this] {
+    std::string table;
+    command("a", {"status", "--config", config_}, table);
+    return std::ranges::all_of(
+        hosts(), [&](const std::string& host) { return active_node_of(host, table) == "a"; });
+  });
 }
 
 void guard_hosts::signal(const std::string& host, int number) {

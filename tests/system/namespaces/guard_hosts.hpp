@@ -36,6 +36,9 @@ class guard_hosts : public probed_hosts {
 
   void start(const std::string& host);
   void start_all();
+  /// Starts guard on all hosts, and waits until node a serves and all nodes know that it is active.
+  /// Returns false on timeout.
+  bool start_group();
   void signal(const std::string& host, int number);
   /// Sends SIGKILL to the host's guard process and waits for the exit. The virtual address stays on
   /// the host's interface.

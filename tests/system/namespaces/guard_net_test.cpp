@@ -48,8 +48,7 @@ class Guard : public ::testing::Test {
   /// Starts guard on all hosts and waits until host a is active.
   void start_group(guard_options options = {}) {
     hosts_ = std::make_unique<guard_hosts>(std::move(options));
-    hosts_->start_all();
-    ASSERT_TRUE(hosts_->answered_by("a"));
+    ASSERT_TRUE(hosts_->start_group());
   }
   void report(const char* scenario, test_clock::time_point since) {
     const auto gap = hosts_->longest_gap(since, test_clock::now());

@@ -260,9 +260,8 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
   // forced recovery, the operator has accepted that the survivors may have no data. And a directory
   // that has entries, or has served before, is not new: it was restored from a backup, or a power
   // failure has taken its entries.
-  const bool is_recovered = group_.assignment.recoveries > 0 && !group_.assignment.is_bootstrapped;
   const bool is_new = !log.was_initialized() && log.last_index().is_none();
-  const bool lacks_data = group_.existing && !is_recovered && is_new;
+  const bool lacks_data = group_.existing && !group_.assignment.is_recovering() && is_new;
 
   // Either take the data from a peer that has some, or start empty once all peers have confirmed
   // that they have none.

@@ -104,7 +104,8 @@ struct assignment {
   std::uint64_t joining_disk = 0;
   /// The assignment version that added each node. The initial replicas are not listed.
   std::map<node_id, std::uint64_t> added_at = {};
-  /// True once a move has proven that the group exists. An empty group is then never bootstrapped.
+  /// True once a move, or the end of a forced recovery, has proven that the group exists. An empty
+  /// group is then never bootstrapped.
   bool is_bootstrapped = false;
   bool is_reversal = false;  ///< True if the move leads back from a cancelled move.
   /// The bytes of memory that the joining node sets aside for the records.
@@ -121,6 +122,9 @@ struct assignment {
   /// Returns the assignment version that added `node`, or 1 for an initial replica.
   std::uint64_t since(node_id node) const;
   bool is_moving() const { return step != move_phase::none; }
+  /// Multi-writer: returns true from a forced recovery until a replica has reported that it serves.
+  /// Only during that time may the replicas start without the data that the partition once had.
+  bool is_recovering() const { return recoveries > 0 && !is_bootstrapped; }
 
   friend bool operator==(const assignment&, const assignment&) = default;
 };

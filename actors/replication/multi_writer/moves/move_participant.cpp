@@ -84,6 +84,11 @@ std::optional<move_report> move_participant::advance() {
   if (role == replica_role::joining) return copy_records();
   if (role == replica_role::retiring) return hand_over();
 
+  // A forced recovery accepts one loss of data. Report its end, or the replicas would also start
+  // empty after the next loss, of which the operator knows nothing.
+  if (nodes.is_recovering() && !nodes.is_moving() && store_.log().is_durably_initialized())
+    return completed();
+
   // In the switch, the new replica does the work. If the move adds none, all replicas do.
   if (nodes.step != move_phase::switching) return std::nullopt;
   if (nodes.joining.empty()) return spread_earlier_writes();

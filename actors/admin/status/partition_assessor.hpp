@@ -327,6 +327,21 @@ class partition_assessor {
     return std::nullopt;
   }
 
+  /// Returns a damaged multi-writer replica that no other one can repair, because each of them is
+  /// damaged too, or waits for data itself.
+  std::optional<std::size_t> find_irreparable_replica() const {
+    std::optional<std::size_t> damaged;
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (row_ == nullptr || !row_->involves(links_.ids[i])) continue;
+      if (!reports_[i]) return std::nullopt;
+      if (reports_[i]->getRole() == message::Role::DAMAGED)
+        damaged = i;
+      else if (!reports_[i]->getIncomplete())
+        return std::nullopt;
+    }
+    return damaged;
+  }
+
   /// Returns the first case that applies. Those that need an operator come first.
   partition_outage explain_outage() const {
     // Collect the voters that do not count, and an explanation, preferably the leader's.
@@ -352,6 +367,9 @@ class partition_assessor {
     if (has_total_order() && is_recovering) return {finding_code::recovery_unfinished};
     if (find_cause(condition_cause::ONLY_COPY_LOST))
       return {finding_code::only_copy_lost, lost, detail};
+    if (const auto at = find_irreparable_replica())
+      return {finding_code::only_copy_lost, lost,
+              nodes_[*at].name + " has damaged files: " + reports_[*at]->getReason().cStr()};
     if (find_cause(condition_cause::QUORUM_LOST) && !lost.empty())
       return {finding_code::quorum_lost, lost};
 

@@ -101,6 +101,15 @@ bool has_lost_all_copies(const surviving_replicas& replicas) {
   });
 }
 
+/// Returns true if the multi-writer replica on `node` has a new directory, and has received
+/// nothing.
+bool is_empty_replica(const std::string& node, const surviving_replicas& replicas) {
+  const auto found = replicas.find(node);
+  if (found == replicas.end()) return false;
+  const auto replica = found->second;
+  return replica.getIncomplete() && replica.getAppliedIndex() == 0 && replica.getRecords() == 0;
+}
+
 /// Returns a running node of `row` whose program lacks `service`, as after a rollback, or null.
 ///
 /// The view also records which services a node lacks. But that may be out of date, because the view
@@ -288,15 +297,17 @@ class recovery_planner {
       return !nodes.empty() && 2 * count <= std::ssize(nodes);
     };
     const auto& replicas = replicas_[{name, index}];
-    const bool is_empty = has_lost_all_copies(replicas);
-    if (!is_empty && !lacks_majority(row.replicas) && !lacks_majority(row.previous) &&
-        !waits_for_lost_node(row, replicas))
+    if (!has_lost_all_copies(replicas) && !lacks_majority(row.replicas) &&
+        !lacks_majority(row.previous) && !waits_for_lost_node(row, replicas))
       return check_loaded(name, row, replicas);
 
     // The group needs a recovery. Tell the operator what it keeps.
     std::vector<std::string> names;
-    for (const auto each : row.involved_nodes())
-      if (survives(each) && !is_empty) names.push_back(view_.find(each)->name);
+    for (const auto each : row.involved_nodes()) {
+      if (!survives(each)) continue;
+      const auto& node = view_.find(each)->name;
+      if (!is_empty_replica(node, replicas)) names.push_back(node);
+    }
     std::string outcome;
     if (view_.placements.at(name).is_lease())
       outcome =

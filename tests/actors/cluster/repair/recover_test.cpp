@@ -194,6 +194,63 @@ TEST_P(WipedReplicas, StartEmptyAfterARecoveryIfNoneHasData) {
   }
 }
 
+// The operator has accepted one loss, and knows nothing of the next.
+TEST_P(WipedReplicas, WaitForAnotherRecoveryAfterASecondLoss) {
+  using name_list = std::vector<std::string>;
+  for (const auto& wiped : {name_list{"d"}, name_list{"d", "e"}}) {
+    auto options = options_for(GetParam(), 5, 5);
+    options.replicas = static_cast<std::uint32_t>(wiped.size());
+    operated_cluster run{options};
+    for (const int loss : {1, 2}) {
+      SCOPED_TRACE(testing::Message{} << wiped.size() << " replicas, loss " << loss);
+      for (const auto& name : wiped) run.node(name).restart_empty();
+      run.world.run_for(20s);
+      ASSERT_EQ(run.console.verdict().level, health_level::unavailable) << run.console.status();
+      EXPECT_THAT(run.console.recover({}), HasSubstr("courier/3 has no surviving replica"));
+      ASSERT_EQ(run.settle(), "");
+      ASSERT_EQ(run.await_healthy(), "");
+      run.add_to_all("c", 1);
+    }
+  }
+}
+
+TEST_P(WipedReplicas, CountAsNoSurvivorsInThePlan) {
+  auto options = options_for(GetParam(), 5, 5);
+  options.replicas = 2;
+  operated_cluster run{options};
+  run.node("d").restart_empty();
+  lose(run, {"e"});
+  const auto plan = run.console.recover({"e"});
+  EXPECT_THAT(plan, HasSubstr("courier/3 has no surviving replica"));
+  EXPECT_THAT(plan, HasSubstr("courier/4 continues with"));
+  EXPECT_EQ(run.settle(), "");
+  EXPECT_EQ(run.await_healthy(), "");
+}
+
+// Each of the two replicas would wait for the other's data forever.
+TEST(Recover, NeedsTheOperatorIfOneReplicaIsEmptyAndTheOtherDamaged) {
+  auto options = options_for(replication_pattern::leaderless, 5, 5);
+  options.replicas = 2;
+  operated_cluster run{options};
+  run.crash({"d", "e"});
+  auto& disk = run.node("e").disk();
+  const std::string log = "courier/replicas/partitions/3/log";
+  ASSERT_THAT(disk.list(log), Not(testing::IsEmpty()));
+  ASSERT_TRUE(disk.corrupt_byte(log + "/" + disk.list(log).front(), 300));
+  run.node("d").restart_empty();
+  run.node("e").start();
+  run.world.run_for(20s);
+  const auto verdict = run.console.verdict();
+  EXPECT_EQ(verdict.code, finding_code::only_copy_lost) << run.console.status();
+  EXPECT_THAT(verdict.reason, HasSubstr("e has damaged files: " + log));
+
+  // The operator gives the damaged files up.
+  run.node("e").restart_empty();
+  run.world.run_for(20s);
+  EXPECT_THAT(run.console.recover({}), HasSubstr("courier/3 has no surviving replica"));
+  EXPECT_EQ(run.await_healthy(), "");
+}
+
 // Node d has last heard that e is empty too.
 TEST(Recover, LeavesAPartitionWhoseDataHasReturnedBehindACutLink) {
   auto options = options_for(replication_pattern::leaderless, 5, 5);
@@ -271,7 +328,7 @@ TEST(Recover, ServesFromAJoiningReplicaThatHasCopiedNothing) {
   run.operations.set_membership("d", node_membership::draining);
   ASSERT_TRUE(run.world.run_until([&] { return run.row(3).is_moving(); }, 10s));
   lose(run, {"d"});
-  EXPECT_THAT(run.console.recover({"d"}), HasSubstr("courier/3 continues"));
+  EXPECT_THAT(run.console.recover({"d"}), HasSubstr("courier/3 has no surviving replica"));
   EXPECT_EQ(run.await_healthy(), "");
 }
 

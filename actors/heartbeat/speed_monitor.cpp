@@ -189,7 +189,7 @@ bool speed_monitor::evaluate() {
   speeds[node_.id].round_trip = own_.round_trip.high;
   for (auto& [id, other] : peers_) {
     speeds[id].round_trip = other.link.expected_round_trip();
-    speeds[id].jitter = other.link.times().jitter.high;
+    speeds[id].jitter = other.link.lasting_jitter();
     speeds[id].measured_since = other.first_received_at;
     other.round_trip_gauge.set(std::chrono::duration<double>{speeds[id].round_trip}.count());
   }

@@ -199,6 +199,12 @@ duration link_meter::expected_round_trip() const {
   return std::max(rise_, times().round_trip.high);
 }
 
+std::optional<duration> link_meter::lasting_jitter() const {
+  const auto& [older, newer] = blocks_;
+  if (!newer.jitter.is_measured()) return std::nullopt;
+  return older.jitter.is_measured() ? times().jitter.low : newer.jitter.low;
+}
+
 void traffic_meter::add(std::uint64_t sent_bytes, duration elapsed) {
   // The backlog grows by the time that the bytes need, and shrinks by the time that has passed.
   const auto bytes = static_cast<double>(sent_bytes);

@@ -17,6 +17,7 @@
 #include <array>
 #include <deque>
 #include <map>
+#include <optional>
 #include <vector>
 
 namespace understudy {
@@ -60,6 +61,9 @@ class link_meter {
   /// Returns the round trip that a request should expect, or 0. Follows a steep rise sooner than
   /// times() does.
   duration expected_round_trip() const;
+  /// Returns the jitter that neither load nor a single pause explains, or nullopt until the first
+  /// block is full.
+  std::optional<duration> lasting_jitter() const;
 
  private:
   void add_sample(time_range sample);

@@ -330,6 +330,18 @@ TEST_F(ShortTimeout, OfElectionsMustFitTheSlowRoundTripsOfALink) {
   EXPECT_THAT(apply(elects_nobody_), testing::HasSubstr(refusal));
 }
 
+TEST_F(ShortTimeout, OfElectionsNeedNotFitOnePauseOfANode) {
+  cluster_->world().network().set_delay(100us, 200us);
+  for (const auto* name : {"a", "b", "c"}) {
+    run_for(20s);
+    node(name).pause();
+    run_for(400ms);
+    node(name).resume();
+  }
+  run_for(4s);
+  EXPECT_EQ(apply(elects_nobody_), "");
+}
+
 TEST_F(ShortTimeout, OfElectionsNeedNotFitANodeThatIsDown) {
   const std::string distant = cluster_->console().health().metadata.controller == "c" ? "b" : "c";
   cluster_->world().network().set_delay(100us, 200us);
@@ -364,6 +376,18 @@ TEST_F(SettingsChange, RareHeartbeatsDelayNoShorterElectionTimeoutForLong) {
   auto shorter = plan_.file;
   change_keys(shorter, {{"timing.election_timeout_min_ms", "500"}});
   EXPECT_EQ(apply(shorter), "");
+}
+
+TEST_F(SettingsChange, RareHeartbeatsHideNoRoundTripFromAShorterElectionTimeout) {
+  create_cluster({{"cluster.profile", "'lan'"},
+                  {"timing.heartbeat_ms", "60000"},
+                  {"timing.heartbeat_timeout_ms", "300000"}});
+  cluster_->world().network().set_delay(50ms, 51ms);
+  run_for(20s);
+  auto elects_nobody = plan_.file;
+  change_keys(elects_nobody,
+              {{"timing.election_timeout_min_ms", "60"}, {"timing.leader_heartbeat_ms", "10"}});
+  EXPECT_THAT(apply(elects_nobody), testing::HasSubstr("election_timeout_min_ms would be 60"));
 }
 
 TEST_F(ShortTimeout, OfElectionsMustFitTheDisks) {

@@ -114,6 +114,7 @@ class controller final : public node_actor {
   void on_node_status(const node_status_changed& change) {
     // A node that returns may have other limits, so its room is requested again.
     room_.nodes->erase(change.node);
+    poll_times_.erase(change.node);
     if (change.state != node_state::alive) {
       alive_.erase(change.node);
       return;
@@ -129,8 +130,11 @@ class controller final : public node_actor {
     if (is_first) ++awaited_rooms_;
     ask<message::RoomRequest, message::NodeRoom>(
         {of, view_agent_key()}, room_poll_interval, [](auto) {},
-        [this, of, is_first](const auto& reply) {
-          if (reply) (*room_.nodes)[of] = read_room((*reply).body);
+        [this, of, is_first, sent_at = now()](const auto& reply) {
+          if (reply) {
+            (*room_.nodes)[of] = read_room((*reply).body);
+            poll_times_[of] = now() - sent_at;
+          }
           if (!is_first) return;
           // A timeout also ends the wait, so that a silent node cannot stop the steps.
           --awaited_rooms_;
@@ -195,6 +199,14 @@ class controller final : public node_actor {
     return absent;
   }
 
+  /// Returns how long a slow round trip to the node `to` takes, or 0 if nothing is known.
+  duration slow_round_trip(node_id to, const node_speed& speed) const {
+    if (speed.jitter) return speed.round_trip + *speed.jitter;
+    // The heartbeats are too rare to measure the link, so the requests for the room stand in.
+    const auto polled = poll_times_.find(to);
+    return polled == poll_times_.end() ? speed.round_trip : polled->second;
+  }
+
   /// Returns the value for command_context::slowest_vote.
   std::optional<vote_time> slowest_vote(const cluster_view& view) const {
     const auto is_recent = [this](time_point start) {
@@ -208,8 +220,8 @@ class controller final : public node_actor {
     for (const auto& each : view.nodes) {
       if (!alive_.contains(each.id)) continue;
       const auto speed = speeds.of(each.id);
-      if (speed.jitter == duration{} && is_recent(speed.measured_since)) return std::nullopt;
-      const auto length = speed.round_trip + speed.jitter + speed.sync;
+      if (!speed.jitter && is_recent(speed.measured_since)) return std::nullopt;
+      const auto length = slow_round_trip(each.id, speed) + speed.sync;
       if (length > slowest.length) slowest = {each.name, length};
     }
     return slowest;
@@ -517,8 +529,9 @@ class controller final : public node_actor {
   timer step_timer_;
   std::string pause_reason_;  ///< Why moves wait, as of the last step. Empty if none does.
   cluster_room room_{.nodes = std::map<node_id, node_room>{}};
-  std::size_t awaited_rooms_ = 0;  ///< The pending first requests; see request_room().
-  std::string loss_warning_;       ///< Not empty if the loss of some node could not be repaired.
+  std::map<node_id, duration> poll_times_;  ///< The round trip of each last request for a room.
+  std::size_t awaited_rooms_ = 0;           ///< The pending first requests; see request_room().
+  std::string loss_warning_;  ///< Not empty if the loss of some node could not be repaired.
   move_watchdog watchdog_;
   live_rate move_rate_;
 

@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 namespace understudy {
@@ -20,7 +21,8 @@ namespace understudy {
 struct node_speed {
   /// From the local node to this node. For the local node itself, to the nearest majority.
   duration round_trip{};
-  duration jitter{};  ///< How much longer the slow round trips to this node take.
+  /// How much longer the slow round trips to this node keep taking, or nullopt if that is unknown.
+  std::optional<duration> jitter = {};
   duration sync{};
   time_point measured_since{};  ///< The first heartbeat from this node's current process.
   bool is_impaired = false;  ///< True if the node has, or recently had, a slow disk or lossy links.

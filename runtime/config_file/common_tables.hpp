@@ -8,6 +8,7 @@
 #include "runtime/config_file/command_line.hpp"
 #include "runtime/core/config/toml_reader.hpp"
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -36,8 +37,10 @@ void check_anonymous_access(const toml_reader& file, const cluster_config& confi
                             const std::vector<std::string>& public_keys);
 
 /// Checks `[timing]` and the `[service.NAME]` tables of `file` by the rules for a file, which are
-/// stricter than those for stored settings.
-void check_as_in_file(const toml_reader& file, const timing& timing);
+/// stricter than those for stored settings. Returns an error for each timeout and each service that
+/// fails, by its key.
+std::map<std::string, std::string> find_retired_values(const toml_reader& file,
+                                                       const timing& timing);
 
 /// Reads a whole configuration whose only `[[node]]` table belongs to a node that takes its
 /// settings from the cluster. `other_nodes` are the remaining nodes of the cluster view.

@@ -58,23 +58,31 @@ std::vector<std::string> admit_retired_keys(const toml_reader& from, std::string
 
 // -- Timing
 
-/// Refuses the timeouts that only stored settings may have.
-void check_timeout_bounds(const toml_reader& from, const timing& values) {
-  const auto require = [&](const char* key, std::chrono::milliseconds value, int min, int max) {
-    if (value.count() < min || value.count() > max)
-      from.fail(key, "must be from " + std::to_string(min) + " to " + std::to_string(max) +
-                         ", is " + std::to_string(value.count()));
-  };
-  // Timers run at a quarter of a timeout, which must not round to 0 ms.
-  require("heartbeat_timeout_ms", values.heartbeat_timeout, 4, 3'600'000);
-  require("request_timeout_ms", values.request_timeout, 4, 3'600'000);
-  // A cluster needs a leader to change its settings, so the wait for one must stay bearable.
-  require("election_timeout_min_ms", values.election_timeout_min, 1, 60'000);
+/// The range of a timeout in a file. Stored settings may have a value outside it.
+struct timeout_bounds {
+  const char* key;
+  milliseconds timing::*value;
+  int min_ms;
+  int max_ms;
+};
+constexpr timeout_bounds bounded_timeouts[] = {
+    // Timers run at a quarter of a timeout, which must not round to 0 ms.
+    {"heartbeat_timeout_ms", &timing::heartbeat_timeout, 4, 3'600'000},
+    {"request_timeout_ms", &timing::request_timeout, 4, 3'600'000},
+    // A cluster needs a leader to change its settings, so the wait for one must stay bearable.
+    {"election_timeout_min_ms", &timing::election_timeout_min, 1, 60'000}};
+
+void check_timeout(const toml_reader& from, const timing& values, const timeout_bounds& bounds) {
+  const auto value_ms = (values.*bounds.value).count();
+  if (value_ms < bounds.min_ms || value_ms > bounds.max_ms)
+    from.fail(bounds.key, "must be from " + std::to_string(bounds.min_ms) + " to " +
+                              std::to_string(bounds.max_ms) + ", is " + std::to_string(value_ms));
 }
 
 void read_timing(const toml_reader& from, timing& out, bool is_stored) {
   read_whole_table(from, timing_keys(), out);
-  if (!is_stored) check_timeout_bounds(from, out);
+  if (!is_stored)
+    for (const auto& each : bounded_timeouts) check_timeout(from, out, each);
   // A node must not give up on work for which a client still waits.
   out.is_stall_timeout_set = from.has("stall_timeout_ms");
   if (!out.is_stall_timeout_set)
@@ -457,10 +465,24 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
 
 }  // namespace
 
-void check_as_in_file(const toml_reader& file, const timing& timing) {
-  if (const auto table = file.table("timing")) check_timeout_bounds(*table, timing);
-  for (const auto& [name, from] : file.tables_of("service"))
-    (void)read_service(name, from, timing, {}, /*is_stored=*/false);
+std::map<std::string, std::string> find_retired_values(const toml_reader& file,
+                                                       const timing& timing) {
+  std::map<std::string, std::string> errors;
+  const auto record_error = [&errors](const std::string& place, const auto& check) {
+    try {
+      check();
+    } catch (const config_error& error) {
+      errors[place] = error.what();
+    }
+  };
+  if (const auto table = file.table("timing"))
+    for (const auto& each : bounded_timeouts)
+      record_error(each.key, [&] { check_timeout(*table, timing, each); });
+  for (const auto& each : file.tables_of("service"))
+    record_error("service." + each.first, [&] {
+      (void)read_service(each.first, each.second, timing, {}, /*is_stored=*/false);
+    });
+  return errors;
 }
 
 std::string default_profile_of(const toml_reader& file) {

@@ -326,8 +326,10 @@ std::vector<listed_setting> list_settings() {
 
 /// Returns true if `key` is "TABLE.NAME", or "TABLE.ANY.NAME" for a service or a singleton.
 bool is_key_of(std::string_view key, std::string_view table, std::string_view name) {
-  const auto dots = table == "service" || table == "singleton" ? 2 : 1;
-  return std::ranges::count(key, '.') == dots && key.substr(0, key.find('.')) == table &&
+  // The name of a service or a singleton may contain further dots.
+  const auto dots = std::ranges::count(key, '.');
+  const bool has_form = table == "service" || table == "singleton" ? dots >= 2 : dots == 1;
+  return has_form && key.substr(0, key.find('.')) == table &&
          key.substr(key.rfind('.') + 1) == name;
 }
 

@@ -133,13 +133,16 @@ result<cluster_config> parse_settings_as(const std::string& text, const config_s
   }
 }
 
-/// Fails if `text` has a value that only stored settings may have. `text` must be valid TOML.
-status check_no_retired_values(const std::string& text, const timing& timing) try {
+/// Returns find_retired_values() for `text`, which must be valid TOML.
+std::map<std::string, std::string> retired_values_of(const std::string& text,
+                                                     const timing& timing) {
   const std::string file = "the settings";
-  check_as_in_file({toml::parse(text), "", file}, timing);
-  return done{};
-} catch (const config_error& error) {
-  return failure{errc::invalid_config, error.what()};
+  return find_retired_values({toml::parse(text), "", file}, timing);
+}
+
+/// Returns true if `key` is the table `table`, or lies in it.
+bool is_in_table(const std::string& key, const std::string& table) {
+  return key == table || key.starts_with(table + ".");
 }
 
 }  // namespace
@@ -194,11 +197,12 @@ bool settings_difference::is_live() const {
 }
 
 bool settings_difference::is_used_by(const cluster_config& node) const {
-  // The name is the second part of a key such as "service.kv.replicas".
-  const auto dot = key.find('.');
-  const auto name = key.substr(dot + 1, key.find('.', dot + 1) - dot - 1);
-  if (key.starts_with("service.")) return node.find_service(name) != nullptr;
-  return !key.starts_with("singleton.") || node.find_singleton(name) != nullptr;
+  // A name may contain dots, so the key cannot be split.
+  for (const auto& each : node.services)
+    if (is_in_table(key, "service." + each.name)) return true;
+  for (const auto& each : node.singletons)
+    if (is_in_table(key, "singleton." + each.name)) return true;
+  return !key.starts_with("service.") && !key.starts_with("singleton.");
 }
 
 std::string settings_difference::describe() const {
@@ -292,10 +296,10 @@ result<cluster_config> check_settings_change(const std::string& previous, const 
     return failure{errc::invalid_config,
                    "the cluster's name is " + before->name + ", and cannot change; check the file"};
 
-  // A change must not introduce a retired value. Settings that have one already may keep it.
-  if (const auto checked = check_no_retired_values(next, after->timing);
-      !checked && check_no_retired_values(previous, before->timing))
-    return checked.error();
+  // A change must not introduce a retired value. Settings that have one already may keep that one.
+  const auto kept = retired_values_of(previous, before->timing);
+  for (const auto& [key, error] : retired_values_of(next, after->timing))
+    if (!kept.contains(key)) return failure{errc::invalid_config, error};
 
   // The files of a service depend on its pattern and its partitions.
   for (const auto& each : before->services) {

@@ -19,7 +19,6 @@ TEST(SharedSettings, DoNotDifferInTheCommandsOfChecks) {
               testing::ElementsAre("check.rise"));
 }
 
-// With another hash for the same file, an upgrade would undo a `settings apply`.
 // A node that restarted after a change of a live key counted as a new release, and ran the parked
 // code once more.
 TEST(SharedSettings, HaveTheSameStartValuesAfterALiveChange) {
@@ -43,6 +42,34 @@ TEST(SharedSettings, MayKeepATimeoutThatNoChangeMayIntroduce) {
   }
 }
 
+TEST(SharedSettings, GetNoFurtherRetiredValueBesideOneThatTheyKeep) {
+  const std::string service = "[service.kv]\nreplication = 'leaderless'\n";
+  const std::string timing = "[cluster]\nname = 'x'\n[timing]\n";
+  const std::string short_request = "request_timeout_ms = 3\n";
+  const std::string long_election = "election_timeout_min_ms = 120000\n";
+  const std::string interval = "durability = 'interval'\n";
+  const auto with_timeout = timing + short_request + service;
+  const auto with_interval = timing + service + interval;
+  EXPECT_FALSE(
+      check_settings_change(with_timeout, timing + short_request + long_election + service));
+  EXPECT_FALSE(check_settings_change(with_timeout, with_timeout + interval));
+  EXPECT_FALSE(check_settings_change(with_interval, timing + long_election + service + interval));
+  EXPECT_TRUE(check_settings_change(with_interval, with_interval + "replicas = 1"));
+}
+
+TEST(SharedSettings, KnowTheKeysOfAServiceWithADotInItsName) {
+  const std::string settings = "[cluster]\nname = 'x'\n[service.'shop.v2']\n";
+  auto node = parse_shared_settings(settings);
+  ASSERT_TRUE(node);
+  const auto start_values = [&](const char* lines) {
+    return start_values_of(settings + lines, &*node);
+  };
+  EXPECT_NE(start_values("acknowledge = 'async'"), start_values(""));
+  EXPECT_EQ(start_values("replicas = 1"), start_values(""));
+  EXPECT_EQ(start_values("[service.shop]\nacknowledge = 'async'"), start_values(""));
+}
+
+// With another hash for the same file, an upgrade would undo a `settings apply`.
 TEST(SharedSettings, HaveAHashOfOnlyTheirValuesThatNeverChanges) {
   const std::string rest = "[timing]\nphi_threshold = 7.5\n[[backend]]\nport = 1\nname = 'a'\n";
   const auto hash = hash_settings("[cluster]\nname = 'x'\nusers = 'here'\n" + rest);

@@ -100,15 +100,18 @@ assignment cancel_raft(assignment row) {
 
 std::optional<assignment> advance_multi_writer(assignment row,
                                                std::span<const move_report> reports) {
+  const auto has_completed = [&](node_id node) { return completion_by(reports, node); };
+  // A forced recovery ends once any replica has started. In a switch, a report is about the switch.
+  const bool may_end_recovery = row.is_recovering() && row.step != move_phase::switching;
+  if (may_end_recovery && std::ranges::any_of(row.replicas, has_completed)) {
+    row.is_bootstrapped = true;
+    return row;
+  }
+
+  // After the move, each retiring replica is dropped once it has handed over its entries.
   if (!row.is_moving()) {
-    const auto has_completed = [&](node_id node) { return completion_by(reports, node); };
-    // A forced recovery ends once any replica has started.
-    const bool ends_recovery =
-        row.is_recovering() && std::ranges::any_of(row.replicas, has_completed);
-    if (ends_recovery) row.is_bootstrapped = true;
-    // After a move, each retiring replica is dropped once it has handed over its entries.
     const auto dropped = std::erase_if(row.retiring, has_completed);
-    if (dropped == 0 && !ends_recovery) return std::nullopt;
+    if (dropped == 0) return std::nullopt;
     return row;
   }
   // The joining node ends a step. Any remaining replica ends the switch of a removal.

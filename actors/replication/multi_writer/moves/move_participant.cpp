@@ -85,12 +85,14 @@ std::optional<move_report> move_participant::advance() {
   if (role == replica_role::retiring) return hand_over();
 
   // A forced recovery accepts one loss of data. Report its end, or the replicas would also start
-  // empty after the next loss, of which the operator knows nothing.
-  if (nodes.is_recovering() && !nodes.is_moving() && store_.log().is_durably_initialized())
-    return completed();
+  // empty after the next loss, of which the operator knows nothing. That must not wait for the
+  // rebuild, during which the partition may have a single copy for hours.
+  if (nodes.step != move_phase::switching) {
+    if (nodes.is_recovering() && store_.log().is_durably_initialized()) return completed();
+    return std::nullopt;
+  }
 
   // In the switch, the new replica does the work. If the move adds none, all replicas do.
-  if (nodes.step != move_phase::switching) return std::nullopt;
   if (nodes.joining.empty()) return spread_earlier_writes();
   if (nodes.joining.front() == self_.node().id) return merge_with_previous();
   return std::nullopt;

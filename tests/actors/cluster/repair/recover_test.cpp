@@ -214,6 +214,25 @@ TEST_P(WipedReplicas, WaitForAnotherRecoveryAfterASecondLoss) {
   }
 }
 
+TEST(Recover, AcceptsNoLossOfTheSurvivorWhileItsPartitionIsRebuilt) {
+  auto options = options_for(replication_pattern::leaderless, 5, 5, {.bytes_per_second = 1u << 16});
+  options.replicas = 2;
+  operated_cluster run{options};
+  run.fill(400);
+  lose(run, {"e"});
+  ASSERT_THAT(run.console.recover({"e"}), HasSubstr("courier/3 continues with the records of d"));
+  run.world.run_for(2s);
+  ASSERT_EQ(run.row(3).step, move_phase::copying);
+  run.node("d").restart_empty();
+  run.world.run_for(20s);
+  EXPECT_EQ(run.console.verdict().level, health_level::unavailable) << run.console.status();
+
+  // The joining node has no complete copy, so the operator must accept this loss too.
+  EXPECT_THAT(run.console.recover({}), HasSubstr("courier/3"));
+  EXPECT_EQ(run.settle(), "");
+  EXPECT_EQ(run.await_healthy(), "");
+}
+
 TEST_P(WipedReplicas, CountAsNoSurvivorsInThePlan) {
   auto options = options_for(GetParam(), 5, 5);
   options.replicas = 2;

@@ -378,16 +378,40 @@ TEST_F(SettingsChange, RareHeartbeatsDelayNoShorterElectionTimeoutForLong) {
   EXPECT_EQ(apply(shorter), "");
 }
 
-TEST_F(SettingsChange, RareHeartbeatsHideNoRoundTripFromAShorterElectionTimeout) {
-  create_cluster({{"cluster.profile", "'lan'"},
-                  {"timing.heartbeat_ms", "60000"},
-                  {"timing.heartbeat_timeout_ms", "300000"}});
-  cluster_->world().network().set_delay(50ms, 51ms);
-  run_for(20s);
-  auto elects_nobody = plan_.file;
-  change_keys(elects_nobody,
-              {{"timing.election_timeout_min_ms", "60"}, {"timing.leader_heartbeat_ms", "10"}});
-  EXPECT_THAT(apply(elects_nobody), testing::HasSubstr("election_timeout_min_ms would be 60"));
+// These heartbeats measure no link, so the controller has only its own requests to go by.
+class RareHeartbeats : public SettingsChange {
+ protected:
+  void SetUp() override {
+    create_cluster({{"cluster.profile", "'lan'"},
+                    {"timing.heartbeat_ms", "60000"},
+                    {"timing.heartbeat_timeout_ms", "300000"}});
+    run_for(20s);
+    shorter_ = plan_.file;
+    change_keys(shorter_,
+                {{"timing.election_timeout_min_ms", "60"}, {"timing.leader_heartbeat_ms", "10"}});
+    other_ = cluster_->console().health().metadata.controller == "c" ? "b" : "c";
+  }
+
+  cluster_file shorter_;
+  std::string other_;  ///< A node that is not the controller.
+};
+
+TEST_F(RareHeartbeats, HideNoRoundTripFromAShorterElectionTimeout) {
+  // The second delay is so long that no request of the controller is answered in time.
+  for (const double delay_ms : {50.0, 600.0}) {
+    SCOPED_TRACE(delay_ms);
+    cluster_->world().play({{fault{{}, lasting, fault_kind::slow_links, {other_}, delay_ms}}});
+    node(other_).restart();
+    run_for(20s);
+    EXPECT_THAT(apply(shorter_), testing::HasSubstr("the vote of " + other_ + " takes"));
+  }
+}
+
+TEST_F(RareHeartbeats, DoNotLetOnePauseRefuseAShorterElectionTimeout) {
+  node(other_).pause();
+  run_for(1s);
+  node(other_).resume();
+  EXPECT_EQ(apply(shorter_), "");
 }
 
 TEST_F(ShortTimeout, OfElectionsMustFitTheDisks) {

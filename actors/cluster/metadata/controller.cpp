@@ -131,15 +131,20 @@ class controller final : public node_actor {
     ask<message::RoomRequest, message::NodeRoom>(
         {of, view_agent_key()}, room_poll_interval, [](auto) {},
         [this, of, is_first, sent_at = now()](const auto& reply) {
-          if (reply) {
-            (*room_.nodes)[of] = read_room((*reply).body);
-            poll_times_[of] = now() - sent_at;
-          }
+          if (reply) (*room_.nodes)[of] = read_room((*reply).body);
+          record_poll_time(of, now() - sent_at);
           if (!is_first) return;
           // A timeout also ends the wait, so that a silent node cannot stop the steps.
           --awaited_rooms_;
           if (awaited_rooms_ == 0) schedule_step();
         });
+  }
+
+  /// Records how long a request for a room has taken. After a timeout, that is a lower bound.
+  void record_poll_time(node_id of, duration length) {
+    auto& recent = poll_times_[of];
+    recent.push_back(length);
+    if (std::ssize(recent) > measurement_wait_max / room_poll_interval) recent.pop_front();
   }
 
   void poll_rooms() {
@@ -203,8 +208,9 @@ class controller final : public node_actor {
   duration slow_round_trip(node_id to, const node_speed& speed) const {
     if (speed.jitter) return speed.round_trip + *speed.jitter;
     // The heartbeats are too rare to measure the link, so the requests for the room stand in.
+    // Take the fastest, because a pause of either node delays some of them.
     const auto polled = poll_times_.find(to);
-    return polled == poll_times_.end() ? speed.round_trip : polled->second;
+    return polled == poll_times_.end() ? speed.round_trip : std::ranges::min(polled->second);
   }
 
   /// Returns the value for command_context::slowest_vote.
@@ -529,9 +535,10 @@ class controller final : public node_actor {
   timer step_timer_;
   std::string pause_reason_;  ///< Why moves wait, as of the last step. Empty if none does.
   cluster_room room_{.nodes = std::map<node_id, node_room>{}};
-  std::map<node_id, duration> poll_times_;  ///< The round trip of each last request for a room.
-  std::size_t awaited_rooms_ = 0;           ///< The pending first requests; see request_room().
-  std::string loss_warning_;  ///< Not empty if the loss of some node could not be repaired.
+  /// The round trips of the latest requests for each node's room, oldest first.
+  std::map<node_id, std::deque<duration>> poll_times_;
+  std::size_t awaited_rooms_ = 0;  ///< The pending first requests; see request_room().
+  std::string loss_warning_;       ///< Not empty if the loss of some node could not be repaired.
   move_watchdog watchdog_;
   live_rate move_rate_;
 

@@ -37,8 +37,8 @@ void check_anonymous_access(const toml_reader& file, const cluster_config& confi
                             const std::vector<std::string>& public_keys);
 
 /// Checks `[timing]` and the `[service.NAME]` tables of `file` by the rules for a file, which are
-/// stricter than those for stored settings. Returns an error for each timeout and each service that
-/// fails, by its key.
+/// stricter than those for stored settings. Returns the errors, by "KEY=VALUE" for a timeout, and
+/// by "service.NAME" for a service.
 std::map<std::string, std::string> find_retired_values(const toml_reader& file,
                                                        const timing& timing);
 

@@ -476,8 +476,10 @@ std::map<std::string, std::string> find_retired_values(const toml_reader& file,
     }
   };
   if (const auto table = file.table("timing"))
-    for (const auto& each : bounded_timeouts)
-      record_error(each.key, [&] { check_timeout(*table, timing, each); });
+    for (const auto& each : bounded_timeouts) {
+      const auto value = std::to_string((timing.*each.value).count());
+      record_error(each.key + ("=" + value), [&] { check_timeout(*table, timing, each); });
+    }
   for (const auto& each : file.tables_of("service"))
     record_error("service." + each.first, [&] {
       (void)read_service(each.first, each.second, timing, {}, /*is_stored=*/false);

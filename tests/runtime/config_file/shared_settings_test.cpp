@@ -52,6 +52,7 @@ TEST(SharedSettings, GetNoFurtherRetiredValueBesideOneThatTheyKeep) {
   const auto with_interval = timing + service + interval;
   EXPECT_FALSE(
       check_settings_change(with_timeout, timing + short_request + long_election + service));
+  EXPECT_FALSE(check_settings_change(with_timeout, timing + "request_timeout_ms = 1\n" + service));
   EXPECT_FALSE(check_settings_change(with_timeout, with_timeout + interval));
   EXPECT_FALSE(check_settings_change(with_interval, timing + long_election + service + interval));
   EXPECT_TRUE(check_settings_change(with_interval, with_interval + "replicas = 1"));

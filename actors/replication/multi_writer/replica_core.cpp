@@ -28,6 +28,12 @@ constexpr duration quiet_wait_max = std::chrono::seconds{3};
 /// Heartbeats are frequent, and the metrics need not follow each of them.
 constexpr duration replica_metrics_interval = std::chrono::seconds{1};
 
+/// Like no_data_text(), for a replica that has received some entries before their source was lost.
+std::string partial_data_text(const std::string& service) {
+  return "no node has a complete copy of " + service +
+         ": restore the data directories, or run `recover` to continue with the remaining writes";
+}
+
 /// The records as a request handler would read them now.
 class resolved_records final : public committed_records {
  public:
@@ -258,10 +264,13 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
 
   // Decide whether data is missing that the partition once had. There are two exceptions. In a
   // forced recovery, the operator has accepted that the survivors may have no data. And a directory
-  // that has entries, or has served before, is not new: it was restored from a backup, or a power
-  // failure has taken its entries.
-  const bool is_new = !log.was_initialized() && log.last_index().is_none();
-  const bool lacks_data = group_.existing && !group_.assignment.is_recovering() && is_new;
+  // that has served before is not new: it was restored from a backup, or a power failure has taken
+  // its entries.
+  //
+  // Entries alone prove nothing. Suppose that node a has the only replica, and loses its disk while
+  // it moves to node b. Node b then sends back the part that it has copied so far.
+  const bool lacks_data =
+      group_.existing && !group_.assignment.is_recovering() && !log.was_initialized();
 
   // Either take the data from a peer that has some, or start empty once all peers have confirmed
   // that they have none.
@@ -307,8 +316,7 @@ void replica_core::stop_serving() {
 
 /// Returns true if the partition has had data, and all its replicas now have new directories.
 bool replica_core::are_all_copies_lost(const peer_table::summary& peers) const {
-  const auto& log = open_->data->log();
-  const bool is_new = !log.is_initialized() && log.last_index().is_none();
+  const bool is_new = !open_->data->log().was_initialized();
   if (!group_.existing || !is_new || role() != replica_role::replica || is_switching_in())
     return false;
   // A peer that is out of reach may have got its directory back.
@@ -322,9 +330,10 @@ std::string replica_core::bootstrap_reason(const peer_table::summary& peers) con
   if (role() != replica_role::replica || is_switching_in()) return {};
   if (log.is_initialized() || peers.initialized > 0) return {};
 
-  if (are_all_copies_lost(peers)) return no_data_text(group_.service.name());
-  if (peers.uncontacted.empty()) return {};
   const bool empty = log.last_index().is_none();
+  if (are_all_copies_lost(peers))
+    return empty ? no_data_text(group_.service.name()) : partial_data_text(group_.service.name());
+  if (peers.uncontacted.empty()) return {};
   const auto missing = names_of(self_.node(), peers.uncontacted);
   return empty ? waiting_for_nodes_text(missing)
                : waiting_for_nodes_text(missing,

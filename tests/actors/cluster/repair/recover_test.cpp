@@ -233,6 +233,28 @@ TEST(Recover, AcceptsNoLossOfTheSurvivorWhileItsPartitionIsRebuilt) {
   EXPECT_EQ(run.await_healthy(), "");
 }
 
+// The joining node sends its part of the entries back, which proves nothing about the others.
+TEST(Recover, IsNeededAlthoughAWipedReplicaGetsSomeEntriesFromAJoiningNode) {
+  auto options = options_for(replication_pattern::leaderless, 4, 4, {.bytes_per_second = 1u << 16});
+  options.replicas = 1;
+  options.configure = [base = options.configure](cluster_config& config) {
+    base(config);
+    config.log = {};  // The default keeps all entries, so that the move needs no snapshot.
+  };
+  operated_cluster run{options};
+  run.fill(200);
+  run.operations.set_membership("d", node_membership::draining);
+  ASSERT_TRUE(run.world.run_until([&] { return run.row(3).is_moving(); }, 10s));
+  run.world.run_for(3s);
+  ASSERT_EQ(run.row(3).step, move_phase::copying);
+  run.node("d").restart_empty();
+  run.world.run_for(20s);
+  EXPECT_THAT(run.console.verdict().reason, HasSubstr("no node has a complete copy of courier"));
+  EXPECT_THAT(run.console.recover({}), HasSubstr("courier/3 continues with the records of d"));
+  EXPECT_EQ(run.settle(), "");
+  EXPECT_EQ(run.await_healthy(), "");
+}
+
 TEST_P(WipedReplicas, CountAsNoSurvivorsInThePlan) {
   auto options = options_for(GetParam(), 5, 5);
   options.replicas = 2;

@@ -160,8 +160,9 @@ check-upgrade: configured
 	@commit=$$(git rev-parse --verify '$(FROM)^{commit}') && git -C $(BUILD)-frozen checkout -q --detach $$commit
 	@$(MAKE) -s -C $(BUILD)-frozen configured BUILD=build BUILD_TYPE=Quick WERROR=OFF
 	@for each in $(OUT) $(BUILD)-frozen/build; do cmake --build $$each -j $(JOBS) --target archive || exit 1; done
-	@$(compile) --target wrong_clock
-	@tests/system/formats/golden_test.py $(BUILD)-frozen/build/tests/archive $(OUT)/tests/libwrong_clock.so --written-by $(OUT)/tests/archive
+	@$(compile) --target wrong_clock counter
+	@tests/system/formats/golden_test.py $(BUILD)-frozen/build/tests/archive $(OUT)/tests/libwrong_clock.so \
+	  --written-by $(OUT)/tests/archive $(OUT)/bin/counter
 	@tests/system/formats/upgrade_test.py $(BUILD)-frozen/build/tests/archive $(OUT)/tests/archive
 
 # Tests of real processes mostly wait, so ctest runs two more tests than there are cores. The timeouts only catch hangs.

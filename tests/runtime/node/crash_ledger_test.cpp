@@ -219,15 +219,45 @@ TEST(CrashFile, SkipsATornEntryAndATimeInTheFuture) {
   EXPECT_EQ(crashes[0].at, time.now());
 }
 
-// The file is a copy of a struct, and its ids are hashes, so either could change unnoticed.
-TEST(CrashFile, ReadsTheGoldenFile) {
+/// Decodes the file `crashes` in a folder of tests/data/formats, newest first. That file is a copy
+/// of a struct, and its ids are hashes, so either could change unnoticed.
+std::vector<crash_record> read_golden_crashes(const std::string& folder) {
   const auto* sources = std::getenv("UNDERSTUDY_SOURCE_DIR");
-  ASSERT_NE(sources, nullptr);
-  const std::ifstream file{std::string{sources} + "/tests/data/formats/0.1.0-2027-01/crashes"};
+  if (sources == nullptr) {
+    ADD_FAILURE() << "UNDERSTUDY_SOURCE_DIR is not set; run the test with ctest";
+    return {};
+  }
+  const std::ifstream file{std::string{sources} + "/tests/data/formats/" + folder + "/crashes"};
   std::ostringstream bytes;
   bytes << file.rdbuf();
+  return decode_crash_file(bytes.str(), movable_clock{});
+}
 
-  const auto crashes = decode_crash_file(bytes.str(), movable_clock{});
+TEST(CrashFile, ReadsTheGoldenFileOfTheFirstRelease) {
+  const auto crashes = read_golden_crashes("0.1.0-b8b5f7d13");
+  ASSERT_EQ(crashes.size(), 2u);
+  for (const auto& each : crashes) {
+    EXPECT_EQ(each.node, node_id_of("a"));
+    EXPECT_EQ(each.release, release_id{0xf6fc'1910'd068'7cc1});
+    EXPECT_EQ(each.cause, crash_cause::ARITHMETIC_ERROR);
+    EXPECT_FALSE(each.is_resumed);
+  }
+
+  const auto& of_message = crashes[0];
+  EXPECT_EQ(of_message.handler, "Refused to ledger of memory");
+  EXPECT_EQ(of_message.subject.item, 0xbe29'4540'a4b5'5969u);
+  EXPECT_EQ(of_message.subject.key, running_work::of_item("", "x-inbox", 1).subject.key);
+  EXPECT_EQ(of_message.subject.shown_key(), "x-inbox");
+
+  const auto& of_request = crashes[1];
+  EXPECT_EQ(of_request.handler, "Add to mirror");
+  EXPECT_EQ(of_request.subject.item, 0u);
+  EXPECT_EQ(of_request.subject.key, 0xc7ce'cd77'3693'ac93u);
+  EXPECT_EQ(of_request.subject.sender, sender_id_of("", "127.0.0.1:1"));
+}
+
+TEST(CrashFile, ReadsTheGoldenFileWithoutARelease) {
+  const auto crashes = read_golden_crashes("0.1.0-2027-01");
   ASSERT_EQ(crashes.size(), 1u);
   const auto& crash = crashes.front();
   const auto* handler = "Provoke to vase of shop";

@@ -39,9 +39,10 @@ class Archive(Cluster):
     def __init__(self, program, joiners=()):
         super().__init__(program, SETTINGS, name="archive", joiners=joiners)
 
-    def call(self, path, body, key=None, *, node="a", status=200):
-        """Repeats a call under one idempotency key until it has `status`. Returns the JSON of the response."""
-        headers = {"Idempotency-Key": key or uuid.uuid4().hex} | ({"Prefer": "wait=1"} if status == 202 else {})
+    def call(self, path, body, key=None, *, node="a", status=200, login=None):
+        """Repeats a call under one idempotency key until it has `status`. Returns the JSON of the response.
+        `login` has the headers that name the client."""
+        headers = {"Idempotency-Key": key or uuid.uuid4().hex} | ({"Prefer": "wait=1"} if status == 202 else {}) | (login or {})
         return self.expect(path, lambda: self.request(node, "POST", f"/api/v1/services/{path}", body, headers), status, lambda got: got[0])[1]
 
     def expect(self, what, fetch, expected, select=lambda value: value):

@@ -2,8 +2,10 @@
 """Starts nodes on the data directories and on the backup that each release has left, and finishes their waiting work.
 
 Usage: golden_test.py ARCHIVE_PROGRAM CLOCK_LIBRARY
-       golden_test.py OLD_PROGRAM CLOCK_LIBRARY --written-by NEW_PROGRAM      tries a rollback instead
-       golden_test.py ARCHIVE_PROGRAM --write FOLDER      adds the golden files that FOLDER lacks
+       golden_test.py OLD_PROGRAM CLOCK_LIBRARY --written-by NEW_PROGRAM COUNTER_PROGRAM      tries a rollback instead
+       golden_test.py ARCHIVE_PROGRAM --write FOLDER COUNTER_PROGRAM      adds the golden files that FOLDER lacks
+
+COUNTER_PROGRAM is the sample `counter`. It leaves a service that the archive program does not run, and can therefore delete.
 """
 
 import concurrent.futures
@@ -92,8 +94,8 @@ def start_work(cluster):
     return locations
 
 
-def expect_reply(cluster, method, location, text):
-    cluster.expect(location, lambda: cluster.request("b", method, location), (200, {"text": text}))
+def expect_reply(cluster, method, location, text, login=None):
+    cluster.expect(location, lambda: cluster.request("b", method, location, None, login), (200, {"text": text}))
 
 
 def finish_work(cluster, locations):
@@ -178,26 +180,97 @@ def finish_exports(cluster, _):
         cluster.expect_marks(service, "export", *["exported"] * 4)
 
 
+def leave_unused_service(cluster, counter_program):
+    """Creates the cluster with the sample `counter`, whose service then stays behind with one record."""
+    archive_program, archive_config = cluster.program, cluster.config.read_text()
+    first_service, first_node = archive_config.index("[service."), archive_config.index("[[node]]")
+    cluster.config.write_text(archive_config[:first_service] + "[service.counter]\n" + archive_config[first_node:])
+    cluster.program = pathlib.Path(counter_program).resolve()
+    cluster.start("abc")
+    cluster.wait_until_healthy("a")
+    cluster.call("counter/counter/visitors/Add", {"amount": 1})
+    for node in "abc":
+        cluster.stop(node)
+
+    cluster.program = archive_program
+    cluster.config.write_text(archive_config)
+
+
+def add_user(cluster, name, *options):
+    """Returns the header with which the new user logs in."""
+    secret = cluster.command("users", "add", name, *options).splitlines()[-1]
+    return {"Authorization": f"Bearer {secret}"}
+
+
+def start_metadata(cluster):
+    """Deletes the unused service, and adds users. Each kind of client leaves an idempotency key and an open request.
+    Returns the login of each client, and the path of its reply."""
+    cluster.command("services", "delete", "counter", "--yes")
+    backend = add_user(cluster, "backend", "--role", "write", "--impersonate")
+    logins = {"anonymous": {},
+              "ann": add_user(cluster, "ann", "--role", "operate", "--group", "managers"),
+              "shop": add_user(cluster, "shop", "--role", "write", "--prefix", "shop"),
+              "end-user": backend | {"Understudy-Caller": "eve", "Understudy-Groups": "customers"}}
+    clients = {}
+    for name, login in logins.items():
+        cluster.call(f"memory/ledger/{name}-sum/Add", {"amount": 1}, f"add-{name}", login=login)
+        path = f"memory/trip/{name}/Start"
+        accepted = cluster.call(path, {}, status=202, login=login)
+        clients[name] = {"login": login, "location": f"/api/v1/services/{path}?id={accepted['id']}"}
+    return clients
+
+
+def check_metadata(cluster, clients):
+    """Checks the deletion and the users, and that each client's key and open request are still its own."""
+    # A repeated deletion succeeds only if the cluster remembers the first one.
+    cluster.command("services", "delete", "counter", "--yes")
+
+    def status_of(name, path):
+        return cluster.request("b", "GET", path, None, clients[name]["login"] | {"Prefer": "wait=0"})[0]
+
+    check(status_of("shop", "/api/v1/services/memory/ledger/ann-sum"), 403, "a read outside the prefix of a user")
+    for name, client in clients.items():
+        cluster.call(f"memory/ledger/{name}-sum/Add", {"amount": 1}, f"add-{name}", login=client["login"])
+        check(cluster.ledger("memory", f"{name}-sum").get("total"), 1, f"the total after the retry of {name}")
+        cluster.call(f"memory/gate/{name}/Open", {})
+        expect_reply(cluster, "GET", client["location"], "done", client["login"])
+    check(status_of("anonymous", clients["end-user"]["location"]) in (403, 404), True, "the refusal of another caller's reply")
+
+
+def finish_metadata(cluster, clients):
+    """Finishes the trips without fetching their replies, because a backup has no users."""
+    for name in clients:
+        cluster.call(f"memory/gate/{name}/Open", {})
+        cluster.expect_marks("memory", name, "booked")
+
+
 class Content(typing.NamedTuple):
-    """The functions that start the work of a golden file and that finish it, and the program's environment."""
-    start: typing.Callable
-    finish: typing.Callable
-    environment: dict = {}
+    """What a golden file holds beside the records."""
+    start: typing.Callable  # Starts the work. Its result is stored in the file, and passed to the next two functions.
+    finish: typing.Callable  # Finishes the work hours later, on the data directories and on the restored backup.
+    check_restart: typing.Callable = lambda cluster, started: None  # Checks the data directories while their idempotency keys last.
+    environment: dict = {}  # Of the program.
+    has_unused_service: bool = False
 
 
-# The files that the base of `make check-upgrade` can read, and then all files.
-BASE_CONTENTS = {"cluster.tar.xz": Content(start_work, finish_work), "flows.tar.xz": Content(start_flows, finish_flows)}
-CONTENTS = BASE_CONTENTS | {"exports.tar.xz": Content(start_exports, finish_exports, {"ARCHIVE_EXPORTS": "1"})}
+CONTENTS = {
+    "cluster.tar.xz": Content(start_work, finish_work),
+    "flows.tar.xz": Content(start_flows, finish_flows),
+    "exports.tar.xz": Content(start_exports, finish_exports, environment={"ARCHIVE_EXPORTS": "1"}),
+    "metadata.tar.xz": Content(start_metadata, finish_metadata, check_metadata, has_unused_service=True),
+}
 
 
-def write(program, target):
-    start, _, environment = CONTENTS[target.name]
+def write(program, counter_program, target):
+    content = CONTENTS[target.name]
     with Archive(program) as cluster:
-        cluster.start("abc", env=os.environ | environment | {"ARCHIVE_HOLDS_WORK": "1"})
+        if content.has_unused_service:
+            leave_unused_service(cluster, counter_program)
+        cluster.start("abc", env=os.environ | content.environment | {"ARCHIVE_HOLDS_WORK": "1"})
         cluster.wait_until_healthy("a")
         write_redo_logs(cluster)
         write_records(cluster)
-        facts = {"locations": start(cluster), "time_ms": int(time.time() * 1000)}
+        facts = {"locations": content.start(cluster), "time_ms": int(time.time() * 1000)}
         cluster.command("backup", "--to", "backup")
         print(cluster.command("pending"))
         (cluster.directory / "facts.json").write_text(json.dumps(facts))
@@ -225,11 +298,12 @@ def start_from(cluster, golden, names, clock_library, age_ms=2 * HOUR_MS):
 def test(program, clock_library, golden):
     finish = CONTENTS[golden.name].finish
     with Archive(program) as cluster:
-        start_from(cluster, golden, list("abc"), clock_library, age_ms=60_000)
+        started = start_from(cluster, golden, list("abc"), clock_library, age_ms=60_000)
         for service in WITH_LEADER:
             for node in "ab":
                 add(cluster, service, node)  # The stored idempotency key makes this call a retry.
             cluster.expect(f"{service} after the retries", lambda: cluster.ledger(service, "sum").get("total"), 10)
+        CONTENTS[golden.name].check_restart(cluster, started)
     with Archive(program) as cluster:
         locations = start_from(cluster, golden, list("abc"), clock_library)
         check_records(cluster)
@@ -248,11 +322,11 @@ def test(program, clock_library, golden):
 if sys.argv[2] == "--write":
     for each in (pathlib.Path(sys.argv[3], name) for name in CONTENTS):
         if not each.exists():
-            write(sys.argv[1], each)
+            write(sys.argv[1], sys.argv[4], each)
 elif sys.argv[3:4] == ["--written-by"]:
     with tempfile.TemporaryDirectory() as folder:
-        for each in (pathlib.Path(folder, name) for name in BASE_CONTENTS):
-            write(sys.argv[4], each)
+        for each in (pathlib.Path(folder, name) for name in CONTENTS):
+            write(*sys.argv[4:6], each)
             test(*sys.argv[1:3], each)
 else:
     archives = sorted(GOLDEN.glob("*/*.tar.xz"))

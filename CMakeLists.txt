@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.22)
-project(understudy VERSION 0.1.0 LANGUAGES C CXX)  # CapnProto's package needs C to check for libatomic.
+project(understudy VERSION 0.2.0 LANGUAGES C CXX)  # CapnProto's package needs C to check for libatomic.
 
 # The default build type, Quick, compiles in four fifths of the time of Release, and its nodes need a few percent more CPU time.
 # -g1 is enough for function names and line numbers in backtraces. Full debug information (Debug) doubles the build time.

@@ -1,7 +1,7 @@
 # An image with the programs kv, guard and balance. Build the image from the project's root:
 #
 #   make package
-#   docker build -f deploy/Dockerfile -t localhost/understudy:0.1.0 build/packages
+#   docker build -f deploy/Dockerfile -t localhost/understudy:0.2.0 build/packages
 #
 # BASE must be the Debian release on which the package was built. See docs/operate/kubernetes.md.
 ARG BASE=docker.io/library/debian:12-slim

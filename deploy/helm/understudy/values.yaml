@@ -6,7 +6,7 @@ fullnameOverride: ""
 image:
   # Name your registry. Without a registry, a node would pull whatever image has this name on Docker Hub.
   repository: localhost/understudy
-  tag: "0.1.0"
+  tag: "0.2.0"
   # Pins the image, as in "sha256:...".
   digest: ""
   pullPolicy: IfNotPresent

@@ -8,13 +8,13 @@
 
 namespace understudy {
 
-/// The major version. While the major version is 0, a new minor version may change the API.
+/// The major version. While the major version is 0, a new minor version may need upgrade steps.
 inline constexpr int version_major = 0;
 /// The minor version.
-inline constexpr int version_minor = 1;
+inline constexpr int version_minor = 2;
 /// The patch version. A patch release only fixes bugs.
 inline constexpr int version_patch = 0;
 /// The version as "major.minor.patch", as `--version` prints it.
-inline constexpr std::string_view version_string = "0.1.0";
+inline constexpr std::string_view version_string = "0.2.0";
 
 }  // namespace understudy

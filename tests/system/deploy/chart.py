@@ -104,7 +104,7 @@ class Scenario:
         self._expect_error(f"{template},replicas=1", "founders")
         self._expect_error(f"{template},config=[service", "TOML")
         expect("kind: Job" not in self.shell(f"{template},init.enabled=false,memberCheck.enabled=false"), "a Job cannot be turned off")
-        expect("0.1.0@sha256:0a" in self.shell(f"{template},image.digest=sha256:0a"), "the image has no digest")
+        expect("0.2.0@sha256:0a" in self.shell(f"{template},image.digest=sha256:0a"), "the image has no digest")
         expect("chat-port" in self.shell(f"{template},frontends[0].name=chat_port,frontends[0].port=7000"), "a port has no valid name")
 
     def install(self):

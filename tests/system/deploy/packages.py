@@ -97,8 +97,8 @@ class Packages:
         container = self._buildah("from", "scratch").split()[-1]
         self._buildah("add", container, self.base, "/")
         self._buildah("commit", "--rm", container, "docker.io/library/debian:12-slim")
-        base = self._build_image("understudy:0.1.0", "-f", SOURCE / "deploy/Dockerfile", self.directory)
-        config = json.loads(self._buildah("inspect", "localhost/understudy:0.1.0"))["OCIv1"]["config"]
+        base = self._build_image("understudy:0.2.0", "-f", SOURCE / "deploy/Dockerfile", self.directory)
+        config = json.loads(self._buildah("inspect", "localhost/understudy:0.2.0"))["OCIv1"]["config"]
         expect(config["User"] == "10001:10001", f"the image runs as '{config['User']}'")
 
         expect(self.orders.exists(), f"{self.orders} is missing: run make orders")

@@ -28,8 +28,9 @@ CHAT_PACKAGES = libjwt-dev
 EMBEDDED_PACKAGES = libcpp-httplib-dev
 TEST_PACKAGES = $(RUN_PACKAGES) $(BALANCE_PACKAGES) $(CHAT_PACKAGES) $(EMBEDDED_PACKAGES) \
   libgtest-dev libgmock-dev libhiredis-dev libpq-dev bind9-dnsutils curl iproute2 openssl python3 redis-server
+LINT_PACKAGES = clang-tidy flake8 git mypy
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
-SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver clang clang-format doxygen iputils-ping libcap2-bin \
+SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) $(LINT_PACKAGES) chromium chromium-driver clang clang-format doxygen iputils-ping libcap2-bin \
   libclang-rt-dev nftables nginx postgresql python3-jsonschema strace unbound $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
 CLANG_PACKAGES = $(TEST_PACKAGES) clang libclang-rt-dev lld
 
@@ -66,14 +67,14 @@ help:
 	@echo "make install   install libraries, headers, schemas and lab into PREFIX=$(PREFIX); for production, add BUILD_TYPE=Release"
 	@echo "make package   build the Debian packages with -O2, into $(BUILD)/packages"
 	@echo "make check-deploy  check the packages on three virtual machines, the Dockerfile and the Helm chart (needs root)"
-	@echo "make check-upgrade  upgrade a cluster from the newest tag, or FROM=commit, under load and back"
+	@echo "make check-upgrade  upgrade a cluster from the last release, or FROM=commit, under load and back"
 	@echo "make sanitize  run sanitize-address (tests and fuzzers, with UBSan) and sanitize-thread (unit tests)"
 	@echo "make fuzz      run each fuzzer for FUZZ_SECONDS=$(FUZZ_SECONDS) seconds under AddressSanitizer and UBSan"
 	@echo "make mutants   run mutation tests: enable one deliberate bug at a time and check that a test fails"
 	@echo "make bench     measure the tables and the plots of docs/reference/performance.md, in about 40 minutes"
 	@echo "make benchmarks  build all programs of tests/bench with -O2, into $(RELEASE_BUILD)/bench"
 	@echo "make format    run clang-format on all source files"
-	@echo "make tidy      run clang-tidy on all source files, and check that each header compiles alone"
+	@echo "make tidy      run clang-tidy, flake8 and mypy on the files that are new since release 0.1.0"
 	@echo "make deps      install the missing Debian packages of both kinds of tests"
 	@echo "make build     build everything into $(BUILD)/"
 	@echo "make clean     remove $(BUILD)/ and the build directories of the other targets"
@@ -249,17 +250,13 @@ format:
 	@cmake/install-packages.sh clang-format
 	@$(SOURCES) | xargs clang-format -i
 
-# clang-tidy needs one compile command per file, with clang's flags. etcd_load.cpp is skipped because it requires gRPC,
-# and the starter and the package test because they compile only against an installation. A source file includes its own
-# header first. The last command parses each other header of the product alone, with an arbitrary check, because
-# clang-tidy refuses to run without one.
+# Lints the files that are new since release 0.1.0 (.ci/lint.py). Compiles nothing: the build directory only supplies the compiler's
+# options and the generated headers. It is a directory of its own, because it also covers the benchmarks.
 tidy:
-	@cmake/install-packages.sh $(CLANG_PACKAGES) clang-tidy
-	@cmake -S . -B $(BUILD)-tidy -G Ninja -DCMAKE_CXX_COMPILER=clang++ -DUNDERSTUDY_GROUPS=OFF >/dev/null
-	@ninja -C $(BUILD)-tidy -t targets all | grep -oE '^[a-zA-Z0-9_/.-]+\.capnp\.h' | grep -v '^/' | sort -u | xargs ninja -C $(BUILD)-tidy
-	@git ls-files '*.cpp' ':!tests/bench/kv/etcd_load.cpp' ':!apps/samples/starter' ':!tests/system/package' | xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet
-	@git ls-files '*.hpp' ':!apps/samples/starter' ':!tests' | while read -r header; do [ -e $${header%.hpp}.cpp ] || echo $$header; done | \
-	  xargs -P $(JOBS) -n 4 clang-tidy -p $(BUILD)-tidy --quiet --checks='-*,bugprone-suspicious-semicolon'
+	@cmake/install-packages.sh $(TEST_PACKAGES) $(LINT_PACKAGES)
+	@cmake -S . -B $(BUILD)-tidy -G Ninja -DUNDERSTUDY_BENCHMARKS=ON >/dev/null
+	@ninja -C $(BUILD)-tidy -t targets all | grep -oE '^[a-zA-Z0-9_/.-]+\.capnp\.h' | grep -v '^/' | sort -u | xargs ninja -C $(BUILD)-tidy --quiet
+	@.ci/lint.py $(BUILD)-tidy --jobs $(JOBS)
 
 clean:
 	@rm -rf $(BUILD) $(RELEASE_BUILD) $(BUILD)-asan $(BUILD)-tsan $(BUILD)-fuzz $(BUILD)-mutants $(BUILD)-tidy $(BUILD)-frozen

@@ -90,7 +90,7 @@ endfunction()
 # compiles once. A change to one file recompiles its whole group, so the presets, which are for development, use small groups.
 # CMake's UNITY_BUILD is not used because it writes absolute paths, which prevent ccache hits in another clone.
 include(UnderstudyJobs)
-option(UNDERSTUDY_GROUPS "Compile sources in groups (unity build). clang-tidy needs OFF" ON)
+option(UNDERSTUDY_GROUPS "Compile sources in groups (unity build). With OFF, each source has a compile command of its own" ON)
 set(UNDERSTUDY_GROUP_SIZE "" CACHE STRING "The most source files that are compiled as one unit (default: what suits the machine)")
 if(NOT UNDERSTUDY_GROUP_SIZE)
   set(UNDERSTUDY_GROUP_SIZE ${fastest_group_size})

@@ -6,7 +6,7 @@
 #                      package   compiles against an installation
 #   make test-system   cluster   real processes under faults and abuse, or with a browser
 #                      net       network namespaces, which need root
-#                      tools     checks of files by clang-format, Doxygen, promtool and the compiler
+#                      tools     checks of files by clang-format, the linters, Doxygen, promtool and the compiler
 #
 # The targets test_programs and system_test_programs build what the tests of a tier run. ThreadSanitizer runs only the
 # unit tests, which unit_test_programs builds.

@@ -51,6 +51,7 @@ understudy_test_run(documented_table LABEL sim COST 45 PROCESSORS 2 SOAK
                     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/apps/lab/documented_table.sh $<TARGET_FILE:lab> ${PROJECT_SOURCE_DIR}/docs/start/lab.md)
 understudy_test_run(mutants LABEL unit COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/mutants/mutants.py check)
 understudy_test_run(format LABEL tools COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/tidy/format_test.sh ${PROJECT_SOURCE_DIR})
+understudy_test_run(lint_script LABEL tools COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tidy/lint_test.py)
 
 # The script of the HTML report needs a JavaScript engine, which the project does not require.
 find_program(NODE_PROGRAM NAMES node nodejs)

@@ -9,7 +9,7 @@ on:
 permissions:
   contents: read
 jobs:
-  # Runs `make test` and `make test-system`.
+  # Runs `make tidy`, `make test` and `make test-system`.
   test:
     strategy:
       fail-fast: false
@@ -23,6 +23,8 @@ jobs:
     steps:
       - run: apt-get update && apt-get install -y git make
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0  # `make tidy` finds the new files in the history.
       - run: git config --global --add safe.directory "$PWD"
       - run: .ci/run
 

@@ -5,10 +5,13 @@
 // 2. check() runs after each new view and once per second, and takes the step that
 //    next_file_action() returns. It keeps no plan.
 //
+// After an upgrade from release 0.1.0, it also replaces the stored values of variables.
+//
 // A change of the settings is written to the audit log. An `action` is the text of such a line.
 
 #include "actors/node/settings_agent.hpp"
 
+#include "actors/admin/dashboard/dashboard_actor.hpp"
 #include "actors/cluster/metadata/settings_rules.hpp"
 #include "actors/node/start_progress.hpp"
 #include "runtime/config_file/config_origin.hpp"
@@ -26,6 +29,8 @@
 #include <algorithm>
 #include <map>
 #include <utility>
+
+#include "actors/admin/dashboard/node_report.capnp.h"
 
 namespace understudy {
 
@@ -48,6 +53,16 @@ actor_key settings_agent_key() {
 std::pair<std::size_t, std::string> rollout_position(const peer& node) {
   const auto& machine = node.host.empty() ? node.name : node.host;
   return {machine.size(), machine};
+}
+
+/// Returns true if each node of `view` has just reported that it runs a later release than 0.1.0.
+bool are_all_upgraded(const cluster_snapshot& cluster, const cluster_view& view) {
+  return std::ranges::all_of(view.nodes, [&cluster](const peer& each) {
+    const auto* known = cluster.record.find(each.name);
+    if (known == nullptr || std::ranges::count(cluster.replied, each.name) == 0) return false;
+    opened_frame report{known->report};
+    return report.body<message::NodeReport>().getStatus().getVersion() != "0.1.0";
+  });
 }
 
 class settings_agent final : public node_actor {
@@ -205,6 +220,7 @@ class settings_agent final : public node_actor {
 
   void tick() {
     check();
+    check_stored_values();
     if (has_problem_) tell_peers_of_problem();
     after(file_check_interval, [this] { tick(); });
   }
@@ -217,7 +233,7 @@ class settings_agent final : public node_actor {
     // A restart helps only if it would bring other settings. That is not so while the newest view
     // is not on the disk yet, or while a repair overrides the view's settings.
     const auto current = settings().current();
-    const bool is_view_current = current->settings.text == view->settings.text;
+    const bool is_view_current = current->settings.text == stored_settings_;
     const running_facts running{.source = plan().source,
                                 .needs_restart = is_view_current && !current->restart_keys.empty(),
                                 .has_started = has_started(),
@@ -238,7 +254,8 @@ class settings_agent final : public node_actor {
   void assess_file(const cluster_view& view) {
     assessed_version_ = view.version;
     // The node has chosen its settings by the repaired view too.
-    const auto repaired = settings().repair().applied_to(view);
+    const auto repaired = settings().interpret(view);
+    stored_settings_ = with_references(view.settings.text, plan().file.settings);
     facts_ = metadata::facts_about_file(plan(), repaired, node().id);
     const auto& stored = repaired.settings.text;
     differing_keys_ =
@@ -381,6 +398,37 @@ class settings_agent final : public node_actor {
       audit_record{node(), "offline", "local", std::exchange(action_, {})}.finish(outcome);
   }
 
+  // -- The values that release 0.1.0 has stored for variables
+
+  /// Replaces the values by the references of the node's file, once the node has started with
+  /// those. A node of that release may run a program that would take a reference for the value
+  /// itself, so the replacement waits for the last upgrade.
+  void check_stored_values() {
+    const auto view = node().view();
+    const bool has_values =
+        assessed_version_ == view->version && stored_settings_ != view->settings.text;
+    if (!has_values || !has_started() || plan().source != settings_source::stored) return;
+
+    const auto on_reports = [this, self = handle(), view](const auto& cluster) {
+      if (are_all_upgraded(*cluster, *view))
+        post(self, task{[this, view] { store_references(*view); }});
+    };
+    post(node().registry->find(dashboard_key()), cluster_query{on_reports});
+  }
+
+  /// After a failure, the next tick sends the command again.
+  void store_references(const cluster_view& view) {
+    const versioned_text next{with_references(view.settings.text, plan().file.settings),
+                              view.settings.version};
+    const auto event = "has replaced the stored values of its variables by their names: " +
+                       describe_settings_change(view.settings.text, next.text);
+    send_cluster_command(
+        node(), [&](auto command) { write_text(next, command.initUpdateShared().initSettings()); },
+        [this, self = handle(), event](const auto& reply) {
+          if (reply) post(self, task{[this, event] { report(event); }});
+        });
+  }
+
   // -- Problems
 
   finding not_added(const std::string& reason, const std::string& advice) const {
@@ -445,7 +493,8 @@ class settings_agent final : public node_actor {
   bool is_storing_ = false;
 
   const bool has_values_of_file_ = has_started_with_values_of_file();
-  std::uint64_t assessed_version_ = 0;  ///< The view to which the next three members refer.
+  std::uint64_t assessed_version_ = 0;  ///< The view to which the next four members refer.
+  std::string stored_settings_;         ///< The view's settings with_references().
   file_facts facts_;
   std::vector<std::string> differing_keys_;
   std::string rejection_;               ///< Why the controller has refused the file, or empty.

@@ -178,10 +178,11 @@ void read_own_commands(const understudy::cluster_config& cluster, config& out) t
   using command = std::vector<std::string>;
   const auto command_in = [](const understudy::toml_reader& parent, const command& fallback) {
     const auto check = parent.table("check");
-    return check ? check->strings_or("command", fallback) : fallback;
+    return check ? check->with_variables().strings_or("command", fallback) : fallback;
   };
   const auto table = toml::parse(cluster.file_settings());
-  const understudy::toml_reader file{table, "", cluster.file};
+  const auto file =
+      understudy::toml_reader{table, "", cluster.file}.for_program({config_table_names()});
   const auto fallback = command_in(file, {});
   std::map<std::string, command> listed;
   for (const auto& backend : file.elements_of("backend"))
@@ -189,6 +190,8 @@ void read_own_commands(const understudy::cluster_config& cluster, config& out) t
   for (auto& [name, check] : out.checks)
     if (check.probe.kind == understudy::probe_kind::command)
       check.probe.command = listed.contains(name) ? listed[name] : fallback;
+} catch (const understudy::unset_variable_error&) {
+  throw;  // Without its variable, the node would vote a healthy backend down.
 } catch (const understudy::config_error&) {
   // An invalid file does not keep a member from starting. Its command checks fail instead.
 }

@@ -7,6 +7,8 @@
 // 3. The conversion between the outcome of a call and a caf::error, in both directions.
 #include "runtime/caf/callback_actor.hpp"
 
+#include "runtime/core/config/variables.hpp"
+
 #include <caf/actor_system.hpp>
 #include <caf/mailbox_element.hpp>
 #include <caf/make_actor.hpp>
@@ -108,7 +110,7 @@ caf::actor keep_exception_text(caf::actor unstarted) {
         try {
           std::rethrow_exception(thrown);
         } catch (const std::exception& e) {
-          return caf::make_error(caf::sec::runtime_error, e.what());
+          return caf::make_error(caf::sec::runtime_error, conceal_secrets(e.what()));
         } catch (...) {
           return caf::make_error(caf::sec::runtime_error);
         }

@@ -419,8 +419,7 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
                          const std::vector<node_config>* other_nodes = nullptr) {
   // Received settings come from other nodes, and must not expand this node's environment.
   const auto from = other_nodes == nullptr ? root.with_variables() : root;
-  std::vector<std::string> known{"cluster", "timing",  "link",      "log", "moves",
-                                 "tracing", "service", "singleton", "node"};
+  auto known = framework_tables();
   known.insert(known.end(), schema.tables.begin(), schema.tables.end());
   from.allow_only(known);
   cluster_config config;
@@ -459,7 +458,7 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
   if (other_nodes != nullptr)
     config.nodes.insert(config.nodes.end(), other_nodes->begin(), other_nodes->end());
   read_singletons(from, schema, config);
-  if (schema.read_tables) schema.read_tables(from, config);
+  if (schema.read_tables) schema.read_tables(from.for_program({schema.tables}), config);
   return config;
 }
 

@@ -11,6 +11,7 @@
 
 #include "runtime/config_file/common_tables.hpp"
 #include "runtime/config_file/setting_table.hpp"
+#include "runtime/core/config/variables.hpp"
 
 #include <xxhash.h>
 
@@ -44,9 +45,48 @@ toml::table parse_or_empty(const std::string& text) {
   }
 }
 
-std::string settings_text_of(const toml::table& root) {
+/// The first line of settings for which has_references() is true. It never changes.
+constexpr std::string_view references_mark =
+    "# Each node replaces the variables in the program's tables for itself.\n";
+
+bool is_program_table(const toml::key& name) {
+  return std::ranges::count(framework_tables(), name.str()) == 0;
+}
+
+std::string settings_text_of(const toml::table& root, bool has_references) {
   static const auto& no_file = *new std::string{};
-  return toml_reader{root, "", no_file}.text_without("node");
+  const auto text = toml_reader{root, "", no_file}.text_without("node");
+  const bool has_program_table = std::any_of(
+      root.begin(), root.end(), [](const auto& each) { return is_program_table(each.first); });
+  return has_references && has_program_table ? std::string{references_mark} + text : text;
+}
+
+/// Replaces the variables in all strings below `value`. Keeps a string whose replacement fails.
+void expand_all_variables(toml::node& value) {
+  if (auto* text = value.as_string()) {
+    if (const auto expanded = expand_variables(text->get())) text->get() = *expanded;
+  } else if (auto* table = value.as_table()) {
+    for (auto&& [name, child] : *table) expand_all_variables(child);
+  } else if (auto* array = value.as_array()) {
+    for (auto& child : *array) expand_all_variables(child);
+  }
+}
+
+/// Copies each string with a `${` from `file` to the same place in `stored`, if that has a string.
+void copy_references(const toml::node& file, toml::node& stored) {
+  if (file.is_string() && stored.is_string()) {
+    const auto& text = file.as_string()->get();
+    if (text.find("${") != std::string::npos) stored.as_string()->get() = text;
+  } else if (file.is_table() && stored.is_table()) {
+    for (auto&& [name, child] : *stored.as_table())
+      if (const auto* source = file.as_table()->get(name)) copy_references(*source, child);
+  } else if (file.is_array() && stored.is_array()) {
+    // In arrays of different lengths, the same position need not have the same meaning.
+    const auto& sources = *file.as_array();
+    auto& elements = *stored.as_array();
+    if (sources.size() != elements.size()) return;
+    for (std::size_t i = 0; i < sources.size(); ++i) copy_references(sources[i], elements[i]);
+  }
 }
 
 std::vector<std::string> key_names_of(const toml::table* table) {
@@ -149,13 +189,43 @@ bool is_in_table(const std::string& key, const std::string& table) {
 
 std::string shared_settings_of(const toml_reader& root) {
   auto table = parse_or_empty(root.text_without("node"));
+  if (root.expands_variables())
+    for (auto&& [name, each] : table)
+      if (!is_program_table(name)) expand_all_variables(each);
   if (auto* services = table["service"].as_table())
     for (auto&& [name, each] : *services) erase_founding_keys(each.as_table(), service_keys());
   erase_founding_keys(table["cluster"].as_table(), cluster_keys());
   // The settings have no addresses, from which a node that joins could derive the same default.
   if (const auto profile = default_profile_of(root); profile != "local")
     if (auto* cluster = table["cluster"].as_table()) cluster->insert("profile", profile);
-  return settings_text_of(table);
+  return settings_text_of(table, /*has_references=*/true);
+}
+
+const std::vector<std::string>& framework_tables() {
+  static const auto& names = *new std::vector<std::string>{
+      "cluster", "timing", "link", "log", "moves", "tracing", "service", "singleton", "node"};
+  return names;
+}
+
+bool has_references(const std::string& text) {
+  return text.starts_with(references_mark);
+}
+
+std::string with_references(const std::string& stored, const std::string& file) {
+  if (has_references(stored) || file.find("${") == std::string::npos) return stored;
+  const auto source = parse_or_empty(file);
+  const auto before = parse_or_empty(stored);
+  auto table = before;
+  for (auto&& [name, each] : table)
+    if (is_program_table(name) && source.contains(name)) copy_references(*source.get(name), each);
+  return table == before ? stored : settings_text_of(table, /*has_references=*/true);
+}
+
+std::uint64_t hash_with_values(const std::string& file) {
+  auto table = parse_or_empty(file);
+  for (auto&& [name, each] : table)
+    if (is_program_table(name)) expand_all_variables(each);
+  return hash_settings(settings_text_of(table, /*has_references=*/false));
 }
 
 result<cluster_config> parse_shared_settings(const std::string& text) {
@@ -169,7 +239,8 @@ result<cluster_config> parse_access_settings(const std::string& text) {
     if (const auto* value = table["cluster"][each.name].node();
         value != nullptr && each.effect == takes_effect::at_once)
       access.insert(each.name, *value);
-  return parse_shared_settings(settings_text_of(toml::table{{"cluster", std::move(access)}}));
+  const toml::table root{{"cluster", std::move(access)}};
+  return parse_shared_settings(settings_text_of(root, /*has_references=*/false));
 }
 
 bool has_tables_besides_cluster(const std::string& text) {
@@ -267,7 +338,7 @@ std::string with_missing_tables(const std::string& text, const std::string& sour
     const bool is_added = tables->insert(name, *table).second;
     if (is_added) has_changed = true;
   }
-  return has_changed ? settings_text_of(merged) : text;
+  return has_changed ? settings_text_of(merged, has_references(text)) : text;
 }
 
 std::string with_removed_services(const std::string& next, const std::string& previous) {
@@ -280,7 +351,7 @@ std::string without_service(const std::string& text, const std::string& name) {
   auto* services = table["service"].as_table();
   if (services == nullptr || services->erase(name) == 0) return text;
   if (services->empty()) table.erase("service");
-  return settings_text_of(table);
+  return settings_text_of(table, has_references(text));
 }
 
 bool has_same_layout(const service_config& x, const service_config& y) {

@@ -1,7 +1,11 @@
 #pragma once
 /// The shared settings: a configuration file without its `[[node]]` tables, as TOML text. The
 /// cluster view holds the only valid copy. All functions are pure, and treat a text that is not
-/// valid TOML as empty.
+/// valid TOML as empty. A function that reads the environment says so.
+///
+/// A string in a program's own table stays as its file has it, with its references to environment
+/// variables, because a value may be a secret. Release 0.1.0 has stored the values instead. A first
+/// line of comment tells the two forms apart, and that release drops it when it writes a text.
 
 #include <understudy/config.hpp>
 
@@ -11,8 +15,22 @@
 namespace understudy {
 
 /// Returns the shared settings of the file `root`. Omits the key `witnesses`, which describes
-/// nodes.
+/// nodes. If `root` replaces variables, the framework's tables get those that are set.
 std::string shared_settings_of(const toml_reader& root);
+
+/// Returns the top-level keys that the framework reads. All others belong to the program.
+const std::vector<std::string>& framework_tables();
+
+/// Returns false if the program's tables in `text` have the form of release 0.1.0.
+bool has_references(const std::string& text);
+
+/// Returns `stored` with the references of the settings `file` in place of the values that release
+/// 0.1.0 has stored for them, or unchanged if there are none. The values need not be those of this
+/// node's environment, because an operator may change a leaked secret together with the upgrade.
+std::string with_references(const std::string& stored, const std::string& file);
+
+/// Returns the hash that release 0.1.0 has recorded for the settings `file`. Reads the environment.
+std::uint64_t hash_with_values(const std::string& file);
 
 /// Parses and validates `text` without knowing the program. Any service or singleton is accepted,
 /// and the program's own tables are not checked. The result has one stand-in node.

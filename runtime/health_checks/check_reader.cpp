@@ -58,7 +58,7 @@ void read_http(const toml_reader& from, probe_request& out) {
 }
 
 void read_command(const toml_reader& from, probe_request& out) {
-  if (from.has("command")) out.command = from.strings("command");
+  if (from.has("command")) out.command = from.with_variables().strings("command");
   // With an absolute path, the program does not depend on the node's PATH or working directory.
   if (out.command.empty() || !out.command.front().starts_with('/'))
     from.fail("command", "must be the absolute path of a program, and its arguments");

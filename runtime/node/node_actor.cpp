@@ -10,6 +10,7 @@
 
 #include "runtime/node/node_actor.hpp"
 
+#include "runtime/core/config/variables.hpp"
 #include "runtime/core/ensure.hpp"
 
 #include <bit>
@@ -32,7 +33,7 @@ caf::error node_actor::on_exception(const std::exception_ptr& thrown) {
   try {
     std::rethrow_exception(thrown);
   } catch (const std::exception& e) {
-    text = e.what();
+    text = conceal_secrets(e.what());
     if (dynamic_cast<const invariant_violation*>(&e) != nullptr) kind = "invariant";
   } catch (...) {  // Keep the default text.
   }

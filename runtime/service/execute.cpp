@@ -11,6 +11,7 @@
 
 #include "messages/text.hpp"
 #include "messages/well_formed.hpp"
+#include "runtime/core/config/variables.hpp"
 #include "runtime/core/ensure.hpp"
 #include "runtime/core/records/erased_text_check.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
@@ -240,13 +241,13 @@ rejection rejection_from_exception() {
   } catch (const inner_rejection& e) {
     return {e.reason, cut_rejection_text(e.what()), e.code()};
   } catch (const unavailable& e) {
-    return {message::Reason::UNAVAILABLE, cut_rejection_text(e.what())};
+    return {message::Reason::UNAVAILABLE, cut_rejection_text(conceal_secrets(e.what()))};
   } catch (const forbidden& e) {
     return {message::Reason::FORBIDDEN, cut_rejection_text(e.what()), e.code()};
   } catch (const rejected& e) {
-    return {message::Reason::FAILED, cut_rejection_text(e.what()), e.code()};
+    return {message::Reason::FAILED, cut_rejection_text(conceal_secrets(e.what())), e.code()};
   } catch (const std::exception& e) {
-    return {message::Reason::INTERNAL_ERROR, cut_rejection_text(e.what())};
+    return {message::Reason::INTERNAL_ERROR, cut_rejection_text(conceal_secrets(e.what()))};
   } catch (...) {
     return {message::Reason::INTERNAL_ERROR, "the handler threw an exception of an unknown type"};
   }

@@ -12,6 +12,7 @@
 // all children, and fails itself.
 #include "runtime/supervision/supervisor.hpp"
 
+#include "runtime/core/config/variables.hpp"
 #include "runtime/supervision/restart_report.hpp"
 
 #include <caf/actor_system.hpp>
@@ -104,7 +105,7 @@ bool supervisor::start(std::size_t index) {
     if (!entry.actor)
       reason = make_error(caf::sec::runtime_error, "the child's factory returned no actor");
   } catch (const std::exception& e) {
-    reason = make_error(caf::sec::runtime_error, std::string{e.what()});
+    reason = make_error(caf::sec::runtime_error, conceal_secrets(e.what()));
   } catch (...) {
     reason = make_error(caf::sec::runtime_error, "the child's factory threw an unknown exception");
   }

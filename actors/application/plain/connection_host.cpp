@@ -17,6 +17,7 @@
 
 #include "actors/application/plain/actor_host.hpp"
 #include "actors/application/plain/port_calls.hpp"
+#include "runtime/core/config/variables.hpp"
 #include "runtime/core/timer.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/settings/node_settings.hpp"
@@ -38,7 +39,7 @@ namespace understudy::detail {
 static caf::error exit_reason_of(const std::exception_ptr& thrown) try {
   std::rethrow_exception(thrown);
 } catch (const std::exception& e) {
-  return caf::make_error(caf::sec::runtime_error, std::string{e.what()});
+  return caf::make_error(caf::sec::runtime_error, conceal_secrets(e.what()));
 } catch (...) {
   return caf::make_error(caf::sec::runtime_error, std::string{"unknown exception"});
 }

@@ -176,6 +176,9 @@ file_age age_of(const start_plan& plan, const cluster_view& view, node_id node) 
   const auto* known = view.find(node);
   const auto recorded = known != nullptr ? known->file_hash : 0;
   if (hash == recorded) return file_age::recorded;
+  // An upgrade from release 0.1.0 changes the hash of a file with variables, but not the file.
+  const auto former = plan.file.hash_with_values;
+  if (former != 0 && (former == recorded || former == view.file_hash)) return file_age::unrecorded;
   // A node that has joined has no earlier file. One with an empty disk may come from an old image.
   const bool has_changed = recorded != 0 && !plan.has_empty_disk;
   return has_changed && hash != view.file_hash ? file_age::is_new : file_age::unrecorded;

@@ -20,6 +20,7 @@
 #include "actors/node/host/node_runner.hpp"
 #include "actors/node/program.hpp"
 #include "runtime/core/config/program_state.hpp"
+#include "runtime/core/config/variables.hpp"
 #include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/local_http_server.hpp"
@@ -268,7 +269,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
       while (code && *code == start_again_code && !is_stopping_) code = run_once();
       if (!code) on_failure(code.error().text);
     } catch (const std::exception& e) {
-      on_failure(e.what());
+      on_failure(conceal_secrets(e.what()));
     }
     enter(phase::ended);
   }
@@ -303,7 +304,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     };
     return run_owned_nodes(*this, assemble_app(with_host, *config, settings), *config, settings);
   } catch (const std::exception& e) {
-    return failure{errc::invalid_config, e.what()};
+    return failure{errc::invalid_config, conceal_secrets(e.what())};
   }
 
   run_options make_run_options() {

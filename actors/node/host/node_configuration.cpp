@@ -173,6 +173,24 @@ config_schema config_language_of(const app& application) {
   return language;
 }
 
+config_schema command_language_of(const app& application) {
+  auto language = config_language_of(application);
+  if (!language.read_tables) return language;
+  language.read_tables = [read = application.read_config](const toml_reader& file,
+                                                          const cluster_config& config) {
+    try {
+      read(file, config);
+    } catch (const unset_variable_error&) {
+      return;  // Each node checks the rest at its start, and has a way back.
+    } catch (const config_error&) {
+      throw;
+    } catch (const std::exception& error) {
+      file.fail("", error.what());  // Conceals the values of variables.
+    }
+  };
+  return language;
+}
+
 status check_program_settings(const app& application, const cluster_view& view,
                               const std::string& settings, bool uses_tls, bool checks_ports) {
   return check_nodes_could_start(

@@ -18,6 +18,9 @@ namespace understudy {
 
 /// Returns what a configuration file of `application` may contain.
 config_schema config_language_of(const app& application);
+/// Like config_language_of(), for a command. An operator's shell need not have the secrets of the
+/// nodes, so the check of the program's own tables ends at the first variable that is not set.
+config_schema command_language_of(const app& application);
 /// Reads the shared tables and the users of the file at `path`, without calling app::read_config.
 result<cluster_config> load_own_file(const std::string& path, const config_schema& language);
 

@@ -83,6 +83,17 @@ status node_start::check_stored_types(const cluster_view& view) const {
 }
 
 result<cluster_config> node_start::configure(const sources& found) {
+  // Release 0.1.0 has stored and hashed the values of the file's variables. The node never runs
+  // such a value, and must not take its unchanged file for a new one.
+  const bool is_converted = has_references(found.view.settings.text) && found.storage != nullptr &&
+                            has_references(load_last_good_settings(*found.storage));
+  if (!is_converted) plan_.file.hash_with_values = hash_with_values(found.own.file_settings);
+  auto view = found.view;
+  view.settings.text = with_references(view.settings.text, found.own.file_settings);
+  return configure_with({view, found.is_view_stored, found.own, found.file, found.storage});
+}
+
+result<cluster_config> node_start::configure_with(const sources& found) {
   // No choice of settings cures this error, so it does not count as a failed start.
   if (const auto compatible = check_stored_types(found.view); !compatible)
     return compatible.error();
@@ -164,8 +175,9 @@ void node_start::describe_node(const sources& found) {
 /// Chooses the source of the settings, and records the start.
 void node_start::choose(const sources& found) {
   if (found.storage != nullptr) {
-    last_good_settings_ =
-        without_deleted_services(load_last_good_settings(*found.storage), found.view);
+    const auto last_good =
+        with_references(load_last_good_settings(*found.storage), plan_.file.settings);
+    last_good_settings_ = without_deleted_services(last_good, found.view);
     previous_ = load_start_record(*found.storage);
   }
   // The start of another program says nothing about this one, which may be the fix.

@@ -54,6 +54,7 @@ class node_start {
   void record_stop(disk& storage) const;
 
  private:
+  result<cluster_config> configure_with(const sources& found);
   void describe_node(const sources& found);
   void choose(const sources& found);
   const std::string& chosen_settings(const cluster_view& view) const;

@@ -7,7 +7,7 @@
 namespace understudy {
 
 result<cluster_config> load_command_file(const cli_context& context, file_purpose purpose) {
-  return load_config(context.parser.config_file(), config_language_of(context.application),
+  return load_config(context.parser.config_file(), command_language_of(context.application),
                      local_nodes{""}, purpose);
 }
 
@@ -36,7 +36,7 @@ int cluster_target::with_file(const file_action& action, bool needs_file) const 
 
 int cluster_target::with_cluster_of(const cluster_config& file,
                                     const cluster_action& action) const {
-  const auto schema = config_language_of(context_.application);
+  const auto schema = command_language_of(context_.application);
   const auto found = has_admin_address() ? discover_cluster_at(admin_, file, schema)
                                          : discover_cluster(file, schema);
   if (!found)

@@ -6,6 +6,7 @@
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/launcher/service_notifier.hpp"
 #include "runtime/config_file/command_line.hpp"
+#include "runtime/core/config/variables.hpp"
 #include "runtime/live/output/line_output.hpp"
 
 #include <fmt/format.h>
@@ -103,8 +104,10 @@ status check_process(const cluster_config& config, const run_options& options) {
 }  // namespace
 
 int fail_start(const run_options& options, const std::string& error, int exit_code) {
-  if (options.on_failure) options.on_failure(error);
-  return report_failure(error, exit_code);
+  // The program's own code may have quoted a setting, and the text goes into the node's status.
+  const auto text = conceal_secrets(error);
+  if (options.on_failure) options.on_failure(text);
+  return report_failure(text, exit_code);
 }
 
 int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& config,

@@ -84,22 +84,11 @@ std::optional<std::uint64_t> parse_size(std::string_view text) {
   return std::nullopt;
 }
 
-/// Replaces the variables in all strings below `value`. Keeps a string whose replacement fails.
-void expand_all_variables(toml::node& value) {
-  if (auto* text = value.as_string()) {
-    if (const auto expanded = expand_variables(text->get())) text->get() = *expanded;
-  } else if (auto* table = value.as_table()) {
-    for (auto&& [name, child] : *table) expand_all_variables(child);
-  } else if (auto* array = value.as_array()) {
-    for (auto& child : *array) expand_all_variables(child);
-  }
-}
-
 }  // namespace
 
 void config_location::fail(const std::string& problem) const {
   auto prefix = *file + ":" + std::to_string(line) + ": ";
-  throw config_error{prefix + (key.empty() ? "" : key + ": ") + problem};
+  throw config_error{prefix + (key.empty() ? "" : key + ": ") + conceal_secrets(problem)};
 }
 
 std::string closest_match(std::string_view word, const std::vector<std::string>& candidates) {
@@ -132,7 +121,17 @@ std::string toml_reader::dotted_key(std::string_view key) const {
 
 toml_reader toml_reader::with_variables() const {
   auto view = *this;
-  view.expands_variables_ = true;
+  // A program may have received its root table from the cluster, so it expands only its own keys.
+  if (program_)
+    view.expands_secrets_ = true;
+  else
+    view.expands_variables_ = true;
+  return view;
+}
+
+toml_reader toml_reader::for_program(program_tables tables) const {
+  auto view = *this;
+  view.program_ = std::make_shared<const program_tables>(std::move(tables));
   return view;
 }
 
@@ -148,16 +147,34 @@ toml_reader toml_reader::tolerating_unset_variables(std::string_view key) const 
 }
 
 toml_reader toml_reader::child(const toml::table& table, std::string_view key) const {
-  toml_reader view{table, dotted_key(key), *file_};
-  view.expands_variables_ = expands_variables_;
+  auto view = *this;
+  view.table_ = &table;
+  view.path_ = dotted_key(key);
   return view;
 }
 
+bool toml_reader::is_program_key(std::string_view key) const {
+  if (!program_) return false;
+  const auto path = dotted_key(key) + ".";
+  return std::ranges::any_of(program_->names,
+                             [&path](const auto& name) { return path.starts_with(name + "."); });
+}
+
+result<std::string> toml_reader::try_expand(std::string_view key, const std::string& text) const {
+  if (!is_program_key(key)) return expands_variables_ ? expand_variables(text) : text;
+  if (expands_secrets_) return expand_secret(text);
+  return program_->has_references ? refuse_variables(text) : text;
+}
+
 std::string toml_reader::expand(std::string_view key, const std::string& text) const {
-  if (!expands_variables_) return text;
-  const auto expanded = expand_variables(text);
-  if (!expanded) fail(key, expanded.error().text);
-  return *expanded;
+  const auto expanded = try_expand(key, text);
+  if (expanded) return *expanded;
+  try {
+    fail(key, expanded.error().text);
+  } catch (const config_error& error) {
+    if (expanded.error().code == errc::not_found) throw unset_variable_error{error.what()};
+    throw;
+  }
 }
 
 std::uint32_t toml_reader::line_of(std::string_view key) const {
@@ -286,7 +303,6 @@ std::vector<std::string> toml_reader::strings_or(std::string_view key,
 std::string toml_reader::text_without(std::string_view omitted) const {
   auto copy = *table_;
   copy.erase(omitted);
-  if (expands_variables_) expand_all_variables(copy);
   std::ostringstream text;
   text << toml::toml_formatter{copy, toml::format_flags::none} << "\n";
   return text.str();

@@ -9,6 +9,7 @@
 #include <toml++/toml.h>
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -23,6 +24,20 @@ constexpr std::int64_t hour_ms = 3'600'000;
 /// An error in a configuration file. The message has the form `file:line: key: problem`.
 struct config_error : std::runtime_error {
   using std::runtime_error::runtime_error;
+};
+
+/// The error of a string that refers to an environment variable which is unset or empty.
+/// @internal
+struct unset_variable_error : config_error {
+  using config_error::config_error;
+};
+
+/// @internal The top-level keys that belong to a program, as its reader needs to know them.
+struct program_tables {
+  std::vector<std::string> names;
+  /// False for the settings that release 0.1.0 has stored, in which a `${` is ordinary text unless
+  /// the program asks for variables.
+  bool has_references = true;
 };
 
 /// The position of a value in a configuration file, for error messages.
@@ -50,7 +65,15 @@ class toml_reader {
 
   /// Returns a view of the same table and its subtables that replaces `${NAME}` in each string
   /// value by the environment variable NAME. Reading a string with an unset variable is an error.
+  ///
+  /// In a program's own tables, the cluster stores only the reference, and each node takes the
+  /// value from its own environment. A reference has no default there, and is an error in a string
+  /// that is read without this function. Error messages show the reference in place of the value.
   toml_reader with_variables() const;
+  /// @internal Returns the view that app::read_config receives.
+  toml_reader for_program(program_tables tables) const;
+  /// @internal Returns true if this view replaces variables outside a program's own tables.
+  bool expands_variables() const { return expands_variables_; }
   /// Returns a view that does not replace variables if the string at `key` refers to an unset
   /// variable. Otherwise returns a copy of this view.
   toml_reader tolerating_unset_variables(std::string_view key) const;
@@ -101,7 +124,7 @@ class toml_reader {
   std::vector<std::string> strings_or(std::string_view key,
                                       std::vector<std::string> fallback) const;
   /// Returns the table without the key `omitted` as a TOML document, with the keys in alphabetical
-  /// order. Replaces the variables that are set, if this view replaces variables.
+  /// order. Replaces no variables.
   std::string text_without(std::string_view omitted) const;
   /// Returns the string or the integer at `key` as text.
   /// @throws config_error if the key is absent or the value has another type.
@@ -125,6 +148,8 @@ class toml_reader {
   const toml::node* find(std::string_view key) const { return table_->get(key); }
   std::string dotted_key(std::string_view key) const;
   toml_reader child(const toml::table& table, std::string_view key) const;
+  bool is_program_key(std::string_view key) const;
+  result<std::string> try_expand(std::string_view key, const std::string& text) const;
   std::string expand(std::string_view key, const std::string& text) const;
   std::uint32_t line_of(std::string_view key) const;
   [[noreturn]] void fail_wrong_type(std::string_view key, const toml::node& actual,
@@ -134,6 +159,8 @@ class toml_reader {
   std::string path_;
   const std::string* file_;
   bool expands_variables_ = false;
+  std::shared_ptr<const program_tables> program_;  ///< Null unless a program has this view.
+  bool expands_secrets_ = false;  ///< Like `expands_variables_`, for the tables of `program_`.
 };
 
 /// Returns the candidate with the smallest edit distance to the misspelled `word`, or an empty

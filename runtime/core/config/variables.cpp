@@ -3,7 +3,10 @@
 #include "runtime/core/config/program_state.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <cstdlib>
+#include <map>
+#include <mutex>
 
 namespace understudy {
 
@@ -45,9 +48,75 @@ result<std::string> value_of_reference(std::string_view reference) {
                                       "; set it, or write ${" + name + ":-default}"};
 }
 
-}  // namespace
+/// The values that the process has taken from its environment for the program's own tables.
+class secret_list {
+ public:
+  /// Returns the list, which is never destroyed, because a node may outlive main().
+  static secret_list& of_process() {
+    static auto& list = *new secret_list;
+    return list;
+  }
 
-result<std::string> expand_variables(std::string_view text) {
+  void add(const std::string& value, std::string reference) {
+    const std::lock_guard lock{mutex_};
+    references_.try_emplace(value, std::move(reference));
+  }
+
+  std::string conceal(std::string text) const {
+    const std::lock_guard lock{mutex_};
+    // A value may begin with another, so the longer one, which sorts later, goes first.
+    for (auto each = references_.rbegin(); each != references_.rend(); ++each)
+      replace(text, each->first, each->second);
+    return text;
+  }
+
+ private:
+  /// A shorter value, such as "eu", also occurs by chance inside the words of a message.
+  static constexpr std::size_t distinct_size_min = 8;
+
+  static void replace(std::string& text, const std::string& value, const std::string& reference) {
+    const auto is_letter_at = [&text](std::size_t index) {
+      return index < text.size() && std::isalnum(static_cast<unsigned char>(text[index])) != 0;
+    };
+    for (auto at = text.find(value); at != text.npos; at = text.find(value, at)) {
+      const bool is_inside_word =
+          (at > 0 && is_letter_at(at - 1)) || is_letter_at(at + value.size());
+      if (is_inside_word && value.size() < distinct_size_min) {
+        ++at;
+        continue;
+      }
+      text.replace(at, value.size(), reference);
+      at += reference.size();
+    }
+  }
+
+  mutable std::mutex mutex_;
+  std::map<std::string, std::string> references_;  ///< By value.
+};
+
+result<std::string> value_of_secret(std::string_view reference) {
+  const std::string name{reference.substr(0, reference.find(":-"))};
+  if (is_variable_name(name) && name != reference)
+    return failure{errc::invalid_config,
+                   "a variable in a table of the program has no default; write ${" + name + "}"};
+
+  const auto value = value_of_reference(reference);
+  if (value) secret_list::of_process().add(*value, "${" + name + "}");
+  if (value || value.error().code != errc::not_found) return value;
+  return failure{errc::not_found, "the environment variable " + name +
+                                      " is not set or is empty; set it on each node"};
+}
+
+result<std::string> refuse_reference(std::string_view reference) {
+  return failure{errc::invalid_config,
+                 "refers to ${" + std::string{reference} +
+                     "}, but the program reads this key without with_variables(); write the value "
+                     "itself, or $${ for a literal ${"};
+}
+
+/// Returns `text` with each reference replaced by what `value_of` returns for it.
+result<std::string> replace_references(std::string_view text,
+                                       result<std::string> (*value_of)(std::string_view)) {
   std::string expanded;
   while (!text.empty()) {
     if (text.starts_with("$${")) {
@@ -58,7 +127,7 @@ result<std::string> expand_variables(std::string_view text) {
       // The value is appended as it is, and never searched for further references.
       const auto end = text.find('}');
       if (end == text.npos) return malformed_reference();
-      const auto value = value_of_reference(text.substr(2, end - 2));
+      const auto value = value_of(text.substr(2, end - 2));
       if (!value) return value.error();
       expanded += *value;
       text.remove_prefix(end + 1);
@@ -68,6 +137,28 @@ result<std::string> expand_variables(std::string_view text) {
     }
   }
   return expanded;
+}
+
+}  // namespace
+
+result<std::string> expand_variables(std::string_view text) {
+  return replace_references(text, value_of_reference);
+}
+
+result<std::string> expand_secret(std::string_view text) {
+  auto expanded = replace_references(text, value_of_secret);
+  // With "x${PIN}x", a short value would be inside a word, so the whole string counts too.
+  const bool has_reference = !refuse_variables(text);
+  if (expanded && has_reference) secret_list::of_process().add(*expanded, std::string{text});
+  return expanded;
+}
+
+result<std::string> refuse_variables(std::string_view text) {
+  return replace_references(text, refuse_reference);
+}
+
+std::string conceal_secrets(std::string text) {
+  return secret_list::of_process().conceal(std::move(text));
 }
 
 }  // namespace understudy

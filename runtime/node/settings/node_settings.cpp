@@ -83,12 +83,18 @@ std::shared_ptr<const node_settings::snapshot> node_settings::current() const {
   return current_;
 }
 
+cluster_view node_settings::interpret(cluster_view view) const {
+  view = repair_.applied_to(std::move(view));
+  view.settings.text = with_references(view.settings.text, plan_.file.settings);
+  return view;
+}
+
 void node_settings::follow(const cluster_view& view) {
   if (view.version < followed_version_) return;
   followed_version_ = view.version;
 
   // Most views change neither the settings nor the users.
-  const auto shared = repair_.applied_to({.settings = view.settings, .users = view.users});
+  const auto shared = interpret({.settings = view.settings, .users = view.users});
   const auto previous = current();
   if (has_followed_ && shared.settings == previous->settings && shared.users == previous->users)
     return;

@@ -54,6 +54,8 @@ class node_settings {
   std::shared_ptr<const snapshot> current() const;
   /// Adopts the settings and users of the committed `view`. Ignores an older view than before.
   void follow(const cluster_view& view);
+  /// Returns `view` as this node reads it: with its offline repair, and with_references().
+  cluster_view interpret(cluster_view view) const;
 
   /// Returns the configuration that holds for the keys that take effect only at a start.
   const cluster_config& started() const { return started_; }

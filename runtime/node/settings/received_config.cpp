@@ -49,6 +49,8 @@ failure without_position(const config_error& error, const std::string& file = {}
   std::string text = error.what();
   text.erase(0, text.find(": ") + 2);
   if (!file.empty()) return {errc::invalid_config, file + ": " + text};
+  if (dynamic_cast<const unset_variable_error*>(&error) != nullptr)
+    return {errc::invalid_config, received_file + ": " + text};
   if (!text.starts_with("node."))
     return {errc::invalid_config,
             received_file + ": " + text + "; change the cluster's settings with `settings apply`"};
@@ -167,7 +169,8 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
     config.nodes.front().is_witness = own.is_witness;
 
     // The program reads its own tables last.
-    if (schema.read_tables) schema.read_tables(root, config);
+    if (schema.read_tables)
+      schema.read_tables(root.for_program({schema.tables, has_references(settings)}), config);
     if (own.cluster.empty() || own.cluster == config.name) return config;
     return failure{errc::invalid_config, "the data directory belongs to cluster " + config.name +
                                              ", not " + own.cluster +

@@ -22,6 +22,8 @@ struct own_file {
   std::string settings = {};
   std::string users = {};  ///< The content of the users file, or empty.
   std::string error = {};  ///< Why the file is invalid or missing, or empty.
+  /// The result of hash_with_values() for `settings`, or 0. It never leaves the process.
+  std::uint64_t hash_with_values = 0;
 };
 
 struct start_plan {

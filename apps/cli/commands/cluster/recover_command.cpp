@@ -197,7 +197,7 @@ class recover_command final : public cli_command {
   int run() override {
     return target_.with_cluster([this](const discovered_cluster& found) {
       const auto& application = context().application;
-      return run_recover_command(application, found.config, config_language_of(application),
+      return run_recover_command(application, found.config, command_language_of(application),
                                  options_);
     });
   }

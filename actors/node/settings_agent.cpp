@@ -5,7 +5,8 @@
 // 2. check() runs after each new view and once per second, and takes the step that
 //    next_file_action() returns. It keeps no plan.
 //
-// After an upgrade from release 0.1.0, it also replaces the stored values of variables.
+// It also reports and records an edit of the node's files that withdraws rights. After an upgrade
+// from release 0.1.0, it replaces the stored values of variables.
 //
 // A change of the settings is written to the audit log. An `action` is the text of such a line.
 
@@ -63,6 +64,22 @@ bool are_all_upgraded(const cluster_snapshot& cluster, const cluster_view& view)
     opened_frame report{known->report};
     return report.body<message::NodeReport>().getStatus().getVersion() != "0.1.0";
   });
+}
+
+/// Joins the first few of `items`. A truncated users file may withdraw the rights of many users.
+std::string join_first(std::vector<std::string> items, const char* separator) {
+  constexpr std::size_t items_max = 6;
+  const bool is_cut = items.size() > items_max;
+  if (is_cut) items.resize(items_max);
+  return fmt::format("{}{}", fmt::join(items, separator), is_cut ? ", and so on" : "");
+}
+
+finding describe_edit(const std::string& node, const edited_access& access) {
+  std::vector<std::string> rights;
+  for (const auto& each : access.stricter_keys) rights.push_back("the key " + each);
+  for (const auto& each : access.stricter_users) rights.push_back("the user " + each);
+  return findings::edit_not_applied({node}, join_first(rights, ", "),
+                                    join_first(access.steps, ", then "));
 }
 
 class settings_agent final : public node_actor {
@@ -234,6 +251,12 @@ class settings_agent final : public node_actor {
     // is not on the disk yet, or while a repair overrides the view's settings.
     const auto current = settings().current();
     const bool is_view_current = current->settings.text == stored_settings_;
+    if (current->access) report_edit(*current->access);
+    // The cluster may yet refuse a repair, and a node that must start again has only guessed.
+    const bool is_final =
+        is_view_current && current->users == view->users && !current->needs_new_start;
+    if (current->access && is_final) store_settled(current->access->settled);
+
     const running_facts running{.source = plan().source,
                                 .needs_restart = is_view_current && !current->restart_keys.empty(),
                                 .has_started = has_started(),
@@ -398,6 +421,37 @@ class settings_agent final : public node_actor {
       audit_record{node(), "offline", "local", std::exchange(action_, {})}.finish(outcome);
   }
 
+  // -- An edit that withdraws rights
+
+  void report_edit(const edited_access& access) {
+    std::vector<finding> found;
+    std::string text;
+    if (access.is_stricter()) {
+      found.push_back(describe_edit(node().name, access));
+      text = found.front().reason + "; " + found.front().next_step;
+    }
+    if (std::exchange(reported_edit_, text) == text) return;
+    // The operator may be unable to log in for the status.
+    if (!text.empty()) node().ports.log->write(severity::event, text);
+    node().notices->replace("file edit", std::move(found));
+  }
+
+  /// Records the files with which the next start compares the node's files.
+  void store_settled(const access_texts& files) {
+    if (files.settings.empty() || files == stored_files_ || is_storing_files_) return;
+    is_storing_files_ = true;
+    run_on_lane(
+        lane::bulk,
+        [disk = node().ports.disk, files] {
+          return load_settled_files(*disk) == files ? status{understudy::done{}}
+                                                    : store_settled_files(*disk, files);
+        },
+        [this, files](const status& stored) {
+          is_storing_files_ = false;
+          if (stored) stored_files_ = files;
+        });
+  }
+
   // -- The values that release 0.1.0 has stored for variables
 
   /// Replaces the values by the references of the node's file, once the node has started with
@@ -504,6 +558,10 @@ class settings_agent final : public node_actor {
   std::optional<time_point> restart_wanted_since_;  ///< See has_turn_to_restart().
   bool has_settled_ = false;  ///< True once the node has been at rest, or has reported a problem.
   bool is_restarting_ = false;
+
+  std::string reported_edit_;
+  access_texts stored_files_;
+  bool is_storing_files_ = false;
 
   bool has_problem_ = false;
   std::string logged_problem_;

@@ -8,6 +8,7 @@
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
@@ -66,6 +67,35 @@ std::vector<std::string> keep_records_in_rocksdb(disk& storage, cluster_config& 
     names.push_back(each.name);
   }
   return names;
+}
+
+/// Returns the users file that the node's configuration file names, even if one of the two is
+/// invalid. Returns an empty text if there is no such file.
+std::string read_users_file(const node_start::sources& found) {
+  if (found.file && !origin_of(*found.file).file_users.empty())
+    return origin_of(*found.file).file_users;
+  const auto access = parse_access_settings(found.own.file_settings);
+  if (!access || (*access).users.empty()) return {};
+  const auto text = load_text((*access).users);
+  return text ? *text + "\n" : "";  // An empty file exists, and lists nobody.
+}
+
+/// Returns the edit of the node's files. A node lacks the record of its earlier files after a join,
+/// the loss of its disk, or an upgrade from release 0.1.0. It then goes by what the view proves.
+file_edit find_edit(const node_start::sources& found) {
+  const access_texts files{found.own.file_settings, read_users_file(found)};
+  if (found.storage != nullptr)
+    if (const auto settled = load_settled_files(*found.storage)) return {*settled, files};
+
+  auto before = files;
+  const auto* known = found.view.find(node_id_of(found.own.name));
+  const auto recorded = known != nullptr ? known->file_hash : 0;
+  const bool has_changed = recorded != 0 && recorded != hash_settings(files.settings) &&
+                           recorded != hash_with_values(files.settings);
+  if (has_changed) before.settings = found.view.settings.text;
+  // Users that no command has changed are still those of the file that has founded the cluster.
+  if (recorded != 0 && found.view.users.version == 0) before.users = found.view.users.text;
+  return {before, files};
 }
 
 }  // namespace
@@ -155,6 +185,7 @@ void node_start::describe_node(const sources& found) {
   plan_.file.settings = found.own.file_settings;
   plan_.file.users = found.file ? origin_of(*found.file).file_users : "";
   plan_.file.error = found.file ? "" : found.file.error().text;
+  plan_.edit = find_edit(found);
 
   plan_.has_stored_view = found.is_view_stored;
   plan_.has_empty_disk = !found.is_view_stored;
@@ -239,6 +270,7 @@ void node_start::configure_seed(cluster_config& seed) const {
   auto plan = plan_;
   plan.file.settings = seed.file_settings();
   plan.file.users = origin_of(seed).file_users;
+  plan.edit.before = plan.edit.after = {plan.file.settings, plan.file.users};
   plan.record = {hash_settings(seed.file_settings()), build_};
   plan.file_access = access_rules_of(seed.file_settings());
   complete(seed, plan);

@@ -85,6 +85,7 @@ constexpr finding_kind finding_table[] = {
     {finding_code::handler_missing, "handler_missing", degraded},
     {finding_code::clock_skew, "clock_skew", degraded},
     {finding_code::certificate, "certificate", degraded},
+    {finding_code::edit_not_applied, "edit_not_applied", degraded},
     {finding_code::restart_needed, "restart_needed", degraded},
     {finding_code::messages_blocked, "messages_blocked", degraded},
     {finding_code::task_parked, "task_parked", degraded},

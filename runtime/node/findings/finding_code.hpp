@@ -76,6 +76,7 @@ enum class finding_code : unsigned char {
   handler_missing,
   clock_skew,
   certificate,
+  edit_not_applied,
   restart_needed,
   messages_blocked,
   task_parked,

@@ -129,6 +129,8 @@ std::optional<finding> rebuild_finding(finding_code code, const std::vector<std:
     case finding_code::checks_pending: return findings::checks_pending(nodes);
     case finding_code::clock_skew: return rebuild_clock_skew(nodes, value);
     case finding_code::certificate: return findings::certificate(nodes, value.text(0));
+    case finding_code::edit_not_applied:
+      return findings::edit_not_applied(nodes, value.text(0), value.text(1));
     case finding_code::restart_needed:
       return findings::restart_needed(nodes, value.text(0), value.number<std::size_t>(1));
     case finding_code::messages_blocked:

@@ -111,6 +111,16 @@ finding not_initialized(const node_names& nodes, const std::string& obstacle) {
   return {finding_code::not_initialized, nodes, reason, next_step, {obstacle}};
 }
 
+finding edit_not_applied(const node_names& nodes, const std::string& rights,
+                         const std::string& steps) {
+  const auto reason = fmt::format(
+      "the files of {} withdraw rights that the cluster still grants ({}), so only {} {} them",
+      join_names(nodes), rights, agree(nodes, "this node", "these nodes"),
+      agree(nodes, "refuses", "refuse"));
+  const auto next_step = steps + "; or revert the edit, and restart " + join_names(nodes);
+  return {finding_code::edit_not_applied, nodes, reason, next_step, {rights, steps}};
+}
+
 finding restart_needed(const node_names& nodes, const std::string& key, std::size_t further_keys) {
   const auto further = further_keys > 0 ? std::to_string(further_keys) : "";
   const auto reason =

@@ -37,6 +37,9 @@ struct long_link {
 
 /// `obstacle` says why the node cannot found or find a cluster, and may be empty.
 finding not_initialized(const node_names& nodes, const std::string& obstacle);
+/// `rights` names the keys and users whose rights the edit withdraws, and `steps` apply the edit.
+finding edit_not_applied(const node_names& nodes, const std::string& rights,
+                         const std::string& steps);
 finding restart_needed(const node_names& nodes, const std::string& key, std::size_t further_keys);
 /// The node runs with earlier settings, because its start with the stored settings has failed.
 finding start_failed(const node_names& nodes, const std::string& error);

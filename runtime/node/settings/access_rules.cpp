@@ -19,7 +19,8 @@ access_rules access_rules_of(const std::string& text) {
   const auto parsed = parse_access_settings(text);
   if (!parsed) return {};
   const auto& config = *parsed;
-  return {anonymous_role_of(config), config.http_hosts, config.http_origins, config.insecure};
+  return {anonymous_role_of(config), config.http_hosts, config.http_origins, config.insecure,
+          !config.users.empty()};
 }
 
 access_rules stricter_of(access_rules x, const access_rules& y) {

@@ -13,6 +13,7 @@ struct access_rules {
   std::vector<std::string> http_hosts = {};
   std::vector<std::string> http_origins = {};
   bool allows_plain_text = false;  ///< The key `insecure`.
+  bool has_users = false;          ///< True if the key `users` is set.
 
   friend bool operator==(const access_rules&, const access_rules&) = default;
 };

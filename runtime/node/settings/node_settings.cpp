@@ -18,7 +18,7 @@ start_plan plan_of(const cluster_config& started) {
   return {};
 }
 
-bool has_plain_port_beyond_loopback(const cluster_config& config) {
+bool has_port_beyond_loopback(const cluster_config& config) {
   const auto is_exposed = [](const endpoint& port) {
     return port.port != 0 && !port.is_loopback();
   };
@@ -27,8 +27,11 @@ bool has_plain_port_beyond_loopback(const cluster_config& config) {
              return is_exposed(each.second);
            });
   };
-  return config.insecure && !config.uses_tls() &&
-         std::ranges::any_of(config.nodes, has_exposed_port);
+  return std::ranges::any_of(config.nodes, has_exposed_port);
+}
+
+bool has_plain_port_beyond_loopback(const cluster_config& config) {
+  return config.insecure && !config.uses_tls() && has_port_beyond_loopback(config);
 }
 
 }  // namespace
@@ -50,6 +53,7 @@ node_settings::node_settings(cluster_config started, understudy::repair repair,
       file_access_(plan_.file_access),
       awaits_insecure_(plan_.source != settings_source::stored &&
                        has_plain_port_beyond_loopback(started_)),
+      edit_(plan_.edit),
       current_(std::make_shared<const snapshot>(
           snapshot{{origin_of(started_).shared_settings}, {}, started_})) {
   step = plan_.knows_cluster ? file_action::await_start : file_action::none;
@@ -143,9 +147,17 @@ void node_settings::adopt_settings(snapshot& next) {
 /// Applies the access rules and the users of `next`.
 void node_settings::adopt_access(snapshot& next) {
   const auto stored = access_rules_of(next.settings.text);
-  auto rules = file_access_ ? stricter_of(stored, *file_access_) : stored;
-  if (rules == stored) file_access_.reset();
+  if (file_access_ && stricter_of(stored, *file_access_) == stored) file_access_.reset();
   if (stored.allows_plain_text) awaits_insecure_ = false;
+
+  const auto& edited = next.access.emplace(
+      apply_file_edit(edit_, {next.settings.text, next.users.text}, plan_.file.origin));
+  edit_.before = edited.settled;
+  auto rules = file_access_ ? stricter_of(edited.rules, *file_access_) : edited.rules;
+  // A valid file without `insecure` has TLS and access rules for each port beyond loopback.
+  const bool is_protected = started_.uses_tls() && plan_.file.error.empty();
+  has_withdrawn_insecure_ = stored.allows_plain_text && !rules.allows_plain_text && !is_protected &&
+                            has_port_beyond_loopback(started_);
   next.parsed.http_hosts = rules.http_hosts;
   next.parsed.http_origins = rules.http_origins;
   // A node that knew no cluster has only guessed its rules, which the next start corrects.
@@ -157,13 +169,13 @@ void node_settings::adopt_access(snapshot& next) {
   if (follows_file && !next.users.text.empty())
     rules.anonymous = std::min(rules.anonymous, access_rules_of(plan_.file.settings).anonymous);
 
-  auto table = user_table::parse(next.users.text, "the cluster's users", rules.anonymous);
+  auto table = user_table::parse(edited.users, "the cluster's users", rules.anonymous);
   if (!table) {
     log_->write(severity::error, "users_rejected", {{"reason", table.error().text}});
     return;
   }
   const bool awaits_first_users = rules.anonymous < stored.anonymous && table->users().empty();
-  if (awaits_insecure_)
+  if (refuses_clients())
     users_->adopt_from_cluster(user_table::pending(user_role::none));
   else if (awaits_first_users)
     users_->adopt_from_cluster(user_table::pending(rules.anonymous));

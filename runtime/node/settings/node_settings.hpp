@@ -13,6 +13,8 @@
 /// that a new file adds users, and moves `admin` off loopback. Under the stored rules, anybody who
 /// reached the new address before the commit could make themselves the only operator. The file's
 /// rules therefore hold beside the cluster's, until those have once been at least as strict.
+///
+/// Whichever settings it runs, a node refuses what an edit of its files withdraws (file_edits.hpp).
 
 #include <understudy/config.hpp>
 
@@ -44,6 +46,8 @@ class node_settings {
     std::vector<std::string> restart_keys = {};
     /// True if the node has started from its own file, and must not continue with those settings.
     bool needs_new_start = false;
+    /// The rights that remain after the edit of the node's files. Unset before the first view.
+    std::optional<edited_access> access = {};
   };
 
   /// `started` is the configuration with which the node starts. `users` receives the users.
@@ -62,8 +66,9 @@ class node_settings {
   const start_plan& plan() const { return plan_; }
   /// Returns true while the rules of the node's file refuse what those of the cluster would allow.
   bool is_restricted_by_file() const { return file_access_.has_value(); }
-  /// Returns true while the node's file drops TLS, and the cluster has not agreed.
-  bool refuses_clients() const { return awaits_insecure_; }
+  /// Returns true while the node's file and the cluster disagree on `insecure`, and a port beyond
+  /// loopback depends on that key.
+  bool refuses_clients() const { return awaits_insecure_ || has_withdrawn_insecure_; }
   /// Returns true while the node runs settings that the cluster has not stored, and may never
   /// store.
   bool runs_unstored_file() const;
@@ -95,6 +100,9 @@ class node_settings {
   std::optional<access_rules> file_access_;
   /// True while the node's file allows plain text beyond loopback, and the cluster never has.
   bool awaits_insecure_;
+  /// True while the cluster allows what the node's file no longer does, and a port depends on that.
+  bool has_withdrawn_insecure_ = false;
+  file_edit edit_;
   bool has_followed_ = false;
   std::uint64_t followed_version_ = 0;
   mutable std::mutex mutex_;  ///< Guards `current_`.

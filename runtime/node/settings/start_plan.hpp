@@ -3,6 +3,7 @@
 /// file_rules.hpp. The plan travels in the origin of the configuration (config_origin.hpp).
 
 #include "runtime/node/settings/access_rules.hpp"
+#include "runtime/node/settings/file_edits.hpp"
 #include "runtime/node/settings/file_rules.hpp"
 #include "runtime/node/settings/start_record.hpp"
 
@@ -28,6 +29,7 @@ struct own_file {
 
 struct start_plan {
   own_file file = {};
+  file_edit edit = {};  ///< How the node's files have changed since the cluster last followed them.
   settings_source source = settings_source::file;
   bool knows_cluster = false;  ///< False if the node knew no view, so that it had only its file.
   start_record record = {};    ///< As at the beginning of this start.

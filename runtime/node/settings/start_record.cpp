@@ -26,6 +26,10 @@ std::string last_good_settings_path() {
   return std::string{cluster_id_directory} + "/SETTINGS";
 }
 
+std::string settled_files_path() {
+  return std::string{cluster_id_directory} + "/FILES";
+}
+
 }  // namespace
 
 std::optional<start_record> load_start_record(disk& storage) {
@@ -60,6 +64,18 @@ std::string load_last_good_settings(disk& storage) {
 status store_last_good_settings(disk& storage, const std::string& text) {
   if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
   return store_view(storage, {.settings = {text}}, last_good_settings_path());
+}
+
+std::optional<access_texts> load_settled_files(disk& storage) {
+  const auto stored = load_view(storage, settled_files_path());
+  if (!stored) return std::nullopt;
+  return access_texts{(*stored).settings.text, (*stored).users.text};
+}
+
+status store_settled_files(disk& storage, const access_texts& files) {
+  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
+  return store_view(storage, {.settings = {files.settings}, .users = {files.users}},
+                    settled_files_path());
 }
 
 }  // namespace understudy

@@ -5,6 +5,7 @@
 /// its replicas are open and its actors have started. A crash in between therefore needs no handler
 /// to be noticed. All functions block.
 
+#include "runtime/node/settings/file_edits.hpp"
 #include "runtime/ports/disk.hpp"
 
 #include <cstdint>
@@ -31,5 +32,9 @@ status store_start_record(disk& storage, const start_record& record);
 /// Returns the shared settings of the last start that has succeeded, or an empty string.
 std::string load_last_good_settings(disk& storage);
 status store_last_good_settings(disk& storage, const std::string& text);
+
+/// Returns edited_access::settled of the node's last run, or nullopt if that is missing or damaged.
+std::optional<access_texts> load_settled_files(disk& storage);
+status store_settled_files(disk& storage, const access_texts& files);
 
 }  // namespace understudy

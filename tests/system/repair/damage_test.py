@@ -48,6 +48,7 @@ KINDS = {
     "origin": "cluster_id/ORIGIN",
     "start-record": "cluster_id/START",
     "last-good-settings": "cluster_id/SETTINGS",
+    "settled-files": "cluster_id/FILES",
     "view": "cluster-view",
     "view-reserve": r"cluster-view\.new",
     "temporary": r".*\.(new|dbtmp)",

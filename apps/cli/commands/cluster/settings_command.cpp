@@ -9,9 +9,12 @@
 #include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/config_file/shared_settings.hpp"
+#include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/json/json.hpp"
+#include "runtime/core/users/user_table.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/controller_client.hpp"
+#include "runtime/node/settings/access_rules.hpp"
 #include "runtime/node/settings/repair.hpp"
 
 #include <algorithm>
@@ -27,11 +30,60 @@ struct settings_options {
   bool dry_run = false;
 };
 
-/// Prints the settings in `store`, or replaces them with the shared settings of `file`. Returns the
-/// exit code.
+/// Opens the store of the settings or of the users.
+using store_opener = std::function<result<text_store>(store_options)>;
+
+/// Returns the users of `store` together with those of the users file `path`, if the store has no
+/// operator and the file has one. Otherwise returns an empty text.
+result<std::string> with_first_users(const text_store& store, const std::string& path) {
+  // Another machine may have written the file, so a missing users file is no error.
+  const auto text = load_text(path);
+  if (!text) return std::string{};
+  const auto stored = store.load();
+  auto users = stored ? user_table::parse(*stored, "the users") : stored.error();
+  if (!users) return users.error();
+  if (users->has_operator()) return std::string{};
+
+  auto listed = user_table::parse(*text, path);
+  if (!listed) return listed.error();
+  for (const auto& [name, entry] : listed->users())
+    if (!users->users().contains(name))
+      if (const auto added = users->add(entry); !added) return added.error();
+  return users->has_operator() ? users->to_toml() : "";
+}
+
+/// Gives the cluster the users of `file` if that newly asks for logins, and nobody could operate
+/// the cluster otherwise. Returns true if the file brings users.
+result<bool> apply_first_users(const settings_options& options, const cluster_config& file,
+                               const store_opener& open) {
+  if (file.users.empty()) return false;
+  const auto settings = [&open]() -> result<std::string> {
+    const auto store = open({});  // That of a stopped node holds the directory's lock.
+    return store ? (*store).load() : store.error();
+  }();
+  if (!settings) return settings.error();
+  const auto next = with_removed_services(file.file_settings(), *settings);
+  if (access_rules_of(*settings).has_users || !check_settings_change(*settings, next)) return false;
+
+  const auto store = open({.is_users = true});
+  const auto users = store ? with_first_users(*store, file.users) : store.error();
+  if (!users) return users.error();
+  if ((*users).empty()) return false;
+  if (!options.dry_run)
+    if (const auto saved = (*store).save(*users); !saved) return saved.error();
+  print_line("users: (no operator) -> those of {}", file.users);
+  return true;
+}
+
+/// Prints the settings of the cluster, or replaces them with the shared settings of `file`. Returns
+/// the exit code.
 int run_settings_command(const settings_options& options, const cluster_config& file,
-                         const text_store& store) {
-  const auto current = store.load();
+                         const store_opener& open) {
+  const auto brings_users =
+      options.action == "apply" ? apply_first_users(options, file, open) : result<bool>{false};
+  if (!brings_users) return report_failure(brings_users.error().text);
+  const auto store = open({.only_checks = options.dry_run});
+  const auto current = store ? (*store).load() : store.error();
   if (!current) return report_failure(current.error().text);
   if (options.action == "show") {
     print_document(*current);
@@ -45,7 +97,9 @@ int run_settings_command(const settings_options& options, const cluster_config& 
   if (differences.empty()) print_line("{} does not differ from the cluster's settings", file.file);
   std::fflush(stdout);
   if (differences.empty()) return exit_ok;
-  if (const auto saved = store.save(next); !saved)
+  // The cluster would refuse these settings for lack of the users that a dry run has not added.
+  if (options.dry_run && *brings_users) return exit_ok;
+  if (const auto saved = (*store).save(next); !saved)
     return report_failure(
         (saved.error().code == errc::invalid_input ? "nothing was changed: " : "") +
         saved.error().text);
@@ -79,7 +133,7 @@ class settings_command final : public cli_command {
     const auto run_with_file = [this](const cluster_config& file) {
       return target_.with_cluster_of(file, [&](const discovered_cluster& found) {
         return run_settings_command(options_, file,
-                                    cluster_store(found, {.only_checks = options_.dry_run}));
+                                    [&](store_options how) { return cluster_store(found, how); });
       });
     };
     return target_.with_file(run_with_file, needs_file());
@@ -93,10 +147,9 @@ class settings_command final : public cli_command {
         needs_file() ? load_command_file(context(), file_purpose::settings) : cluster_config{};
     if (!file) return usage_error(file.error().text);
     if (needs_file()) validate_entities(context().application, *file);
-    const auto store =
-        offline_store(context().application, data_, {.only_checks = options_.dry_run});
-    if (!store) return report_failure(store.error().text);
-    return run_settings_command(options_, *file, *store);
+    return run_settings_command(options_, *file, [this](store_options how) {
+      return offline_store(context().application, data_, how);
+    });
   }
 
   settings_options options_;

@@ -313,6 +313,7 @@ struct ActorRequest {
   receiverStart @6 :UInt64;  # The ActorLocation.start of the receiving proxy.
   timeoutMillis @7 :UInt32;  # How long the caller still waits. A repetition may shorten the time.
   user @8 :UInt32;           # See Request.user.
+  endUser @18 :UInt32;       # See Request.endUser.
   sender @11 :UInt32;        # See Request.sender.
   actor @2 :Text;
   type @3 :UInt64;

@@ -115,7 +115,7 @@ struct Request {
   trace @13 :Data;
   # The trace_context of a sampled call. Not part of the body, because a retry under the same
   # idempotencyKey belongs to another span, but must count as the same request.
-  endUser @14 :UInt32;       # Never written.
+  endUser @14 :UInt32;       # Divides the shares of `user`, unless it is 0. See share_id.
   temporaryKeySeconds @15 :UInt16;
   # Leader-follower only. The lifetime of idempotencyKey, or 0 for `idempotency_seconds`.
   followers @16 :UInt16;
@@ -125,6 +125,9 @@ struct Request {
   sender @19 :UInt32;
   # A hash of the client's user or else of its address, or 0 for the program's own actors. If the
   # handler crashes the node, the crash counts against this sender.
+  isFromProgram @20 :Bool;
+  # True if the program calls an entity on its own behalf. Any other call must pass the entity's
+  # allow().
 }
 
 struct CancelRequests {

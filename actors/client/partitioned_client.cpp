@@ -389,6 +389,7 @@ void partitioned_client::submit_to_other_partitions(request_sequence sequence,
     out.getBody().set(request.getBody());
     out.setIdempotencyKey(request.getIdempotencyKey());
     out.setUser(request.getUser());
+    out.setEndUser(request.getEndUser());
     out.setSender(request.getSender());
     out.setFlow(request.getFlow());
     out.setCaller(request.getCaller());

@@ -20,6 +20,7 @@
 
 #include "actors/client/service_client.hpp"  // IWYU pragma: export
 #include "runtime/core/calls/running_work.hpp"
+#include "runtime/core/users/share_holder.hpp"
 #include "runtime/node/telemetry/request_result.hpp"
 
 #include <unordered_map>
@@ -41,7 +42,7 @@ log_index index_of_token(log_index tagged);
 /// Tells a busy node whose request this is, so that the node can let its clients take turns. The
 /// members set the fields of the same names in message::Request.
 struct request_source {
-  std::uint32_t user = 0;     ///< The result of user_of(), or 0 for an actor.
+  share_id holder = {};
   std::uint32_t flow = 0;     ///< Usually a hash of the request type.
   std::uint16_t subflow = 0;  ///< The connection or the key. Only a subflow keeps its order.
   /// If true, no other request runs between the previous request and this one.
@@ -50,15 +51,13 @@ struct request_source {
   std::uint16_t followers = 0;  ///< The number of later requests that must not overtake this one.
   bool caches_reply = false;    ///< If true, a read is logged, so that its retry does not run.
   sender_id sender = sender_id::program;  ///< Against whom a crash of the handler counts.
-
-  /// Returns the value of `user` for the user `name`. Never 0.
-  static std::uint32_t user_of(std::string_view name) {
-    return static_cast<std::uint32_t>(actor_key_of(name).value) | 1;
-  }
+  bool is_from_program = false;           ///< If true, an entity's allow() does not run.
 
   /// Sets the fields of `request`.
   void write_to(message::Request::Builder request) const {
-    request.setUser(user);
+    request.setUser(holder.user);
+    request.setEndUser(holder.end_user);
+    request.setIsFromProgram(is_from_program);
     request.setFlow(flow);
     request.setLane(subflow);
     request.setJoinsPrevious(joins_previous);

@@ -45,7 +45,7 @@ class subscription : public std::enable_shared_from_this<subscription> {
   /// Returns true if a page of a stream is too large for this watcher. The hub then repeats the
   /// query with smaller pages, and offers a page of one row in any case.
   virtual bool needs_smaller_page(const watched_value& /*page*/) const { return false; }
-  /// Reports that the watched query was rejected. The hub then destroys the subscription.
+  /// Reports that the watched read was rejected. The hub then destroys the subscription.
   virtual void end(const call_outcome& /*rejection*/) {}
   virtual bool is_closed() const = 0;
   /// Called every 5 s, so that a connection can show that it is alive.
@@ -54,6 +54,8 @@ class subscription : public std::enable_shared_from_this<subscription> {
   /// Belongs to the hub, which sets it after a refused offer, and calls it on `resume_watch`.
   std::function<void()> on_resume;
   sender_id sender = sender_id::program;  ///< Against whom a crash of the watched query counts.
+  std::uint32_t end_user = 0;             ///< See share_id::end_user.
+  bool is_from_program = false;           ///< If true, the entity's allow() does not run.
 };
 
 struct start_watch {

@@ -192,11 +192,10 @@ request_source source_of(const call_target& target, capnp::MessageBuilder& body,
     } catch (...) {  // The handler reports the invalid request.
     }
   }
-  // The end users of one login have flows of their own. They cannot be separate users, because the
-  // user is part of the scope of an idempotency key.
-  const auto end_user = access.is_impersonating() ? actor_key_of(access.caller().name).value : 0;
-  return {.user = request_source::user_of(access.user_name()),
-          .flow = static_cast<std::uint32_t>(counted_type_of(target) ^ end_user),
+  // The end users of one user divide that user's turns, as flows of their own.
+  const auto holder = access.holder();
+  return {.holder = holder,
+          .flow = static_cast<std::uint32_t>(counted_type_of(target) ^ holder.end_user),
           .subflow = static_cast<std::uint16_t>(subflow),
           .caller = caller,
           .sender = access.sender()};

@@ -73,8 +73,8 @@ class event_stream final : public subscription {
     if (has_started_) reply_.finish();
   }
 
-  /// Sends the head of the response. A query does so only with its first event, so that a
-  /// rejection has an error status, after which a browser does not reconnect.
+  /// Sends the head of the response. A watch that may be rejected does so only with its first
+  /// event, so that a rejection has an error status, after which a browser does not reconnect.
   void start() {
     if (std::exchange(has_started_, true)) return;
 
@@ -427,17 +427,18 @@ void stream_entity(const node_context& node, const std::string& service,
   const auto invoke = parse_invoke(target, body, access);
   if (!invoke) return reply.send(http_error(400, invoke.error().text));
 
-  // The watch of a state starts at once. A query starts with its first event, and needs a fallback
-  // until then.
+  // A watch that the entity may reject starts with its first event, and needs a fallback until
+  // then. Any other starts at once.
   const auto stream =
       std::make_shared<event_stream>(node, target, body.accepts_capnp, access, reply);
   stream->sender = access.sender();
-  if (target.handler == nullptr)
+  stream->end_user = access.holder().end_user;
+  if (target.handler == nullptr && !target.entity->read_check)
     stream->start();
   else
     reply.set_fallback(
         2 * node.timing.request_timeout,
-        rejected_response(message::Reason::TIMED_OUT, "the query has not run in time; retry it"));
+        rejected_response(message::Reason::TIMED_OUT, "the read has not run in time; retry it"));
   post(hub, start_watch{service, *invoke, stream});
 }
 

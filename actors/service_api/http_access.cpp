@@ -9,11 +9,6 @@ namespace understudy {
 
 namespace {
 
-/// Returns true if `client` may name an end user. In a cluster that has no users, everybody may.
-bool may_impersonate(const user_table& table, const user& client) {
-  return client.may_impersonate || (table.users().empty() && !table.is_pending());
-}
-
 /// Splits the value of a header at commas, and removes the spaces around each element.
 std::vector<std::string> split_header_list(std::string_view list) {
   std::vector<std::string> elements;
@@ -36,10 +31,46 @@ audit_record::outcome audit_outcome_of_status(int status) {
 
 }  // namespace
 
+http_access::http_access(const node_context& node, const http_request& request)
+    : node_(&node),
+      client_(request.client),
+      peer_(request.peer),
+      port_(request.port),
+      kind_(kind_of(node, request)),
+      holder_(share_holder_of(request).id()),
+      may_be_anonymous_(request.may_be_anonymous),
+      is_public_(is_from_public(request)) {}
+
+http_access::client_kind http_access::kind_of(const node_context& node,
+                                              const http_request& request) {
+  if (request.is_from_program || request.end_user) return client_kind::vouched;
+  const bool is_visitor = is_from_public(request) && node.access.authenticate;
+  return is_visitor ? client_kind::visitor : client_kind::user;
+}
+
+/// Without users, nobody has the permission, so it goes to the operators, who could give it to
+/// themselves. The port `http` has no operators.
+bool http_access::may_impersonate(const user_table* table, const user& client) const {
+  if (client.may_impersonate) return true;
+  const bool has_no_users = table == nullptr || (table->users().empty() && !table->is_pending());
+  return has_no_users && port_ == http_port::admin && client.role == user_role::operate;
+}
+
+/// A handler sees only a name. Whoever registered as ann would get the data of the operator ann.
+std::optional<http_response> http_access::act_for(principal end_user) {
+  const auto table = node_->access.users->current();
+  if (table && table->users().contains(end_user.name))
+    return http_failure(403, "rejected", "forbidden",
+                        "an end user cannot have the name of one of the cluster's users",
+                        "reserved_name");
+  caller_ = std::move(end_user);
+  is_impersonating_ = true;
+  return std::nullopt;
+}
+
 std::optional<http_response> http_access::identify_caller(const http_request& request) {
   if (request.end_user) {
-    caller_ = *request.end_user;
-    is_impersonating_ = true;
+    if (auto refusal = act_for(*request.end_user)) return refusal;
     if (!has_expired()) return std::nullopt;
     return http_failure(403, "rejected", "forbidden", "the login has expired", "expired");
   }
@@ -55,18 +86,15 @@ std::optional<http_response> http_access::identify_caller(const http_request& re
   }
 
   // The request names an end user. Check the permission first, and then the headers.
-  if (const auto table = node_->access.users->current();
-      table && !may_impersonate(*table, *rights()))
-    return refuse("the permission to impersonate, because the request names another caller");
+  if (!may_impersonate(node_->access.users->current().get(), *rights()))
+    return refuse("a user with --impersonate, because the request names another caller");
   if (name == absent)
     return http_error(400, groups_header + std::string{" needs the header "} + caller_header);
   principal named{name->second};
   if (groups != absent) named.groups = split_header_list(groups->second);
   if (const auto valid = validate_principal(named); !valid)
     return http_error(400, valid.error().text);
-  caller_ = std::move(named);
-  is_impersonating_ = true;
-  return std::nullopt;
+  return act_for(std::move(named));
 }
 
 bool http_access::has_expired() const {
@@ -93,8 +121,13 @@ std::shared_ptr<const user> http_access::rights_of_user() const {
       *new auto(std::make_shared<const user>(user{.role = user_role::operate}));
   static const auto& program = *new auto(
       std::make_shared<const user>(user{.role = user_role::write, .may_impersonate = true}));
-  if (is_program_) return program;
+  if (client_.user.empty() && !may_be_anonymous_) return std::make_shared<user>();
   const auto table = node_->access.users->current();
+
+  // A user may have got the end user's name since act_for().
+  if (is_impersonating_ && table && table->users().contains(caller_.name))
+    return std::make_shared<user>();
+  if (kind_ == client_kind::vouched) return program;
   if (!table) return unrestricted;
 
   // A user who has been removed since the login has no role.
@@ -102,7 +135,7 @@ std::shared_ptr<const user> http_access::rights_of_user() const {
   if (found == nullptr) return std::make_shared<user>();
 
   // Neither has a user who could no longer send the request with the same caller.
-  const bool vouches = is_impersonating_ ? may_impersonate(*table, *found)
+  const bool vouches = is_impersonating_ ? may_impersonate(table.get(), *found)
                                          : caller_.name.empty() || caller_.groups == found->groups;
   if (!vouches) return std::make_shared<user>();
 

@@ -22,25 +22,23 @@ namespace understudy {
 class http_access {
  public:
   /// `node` must outlive this object.
-  http_access(const node_context& node, const http_request& request)
-      : node_(&node),
-        client_(request.client),
-        peer_(request.peer),
-        port_(request.port),
-        is_program_(request.is_from_program || request.end_user),
-        is_public_(is_from_public(request)) {}
+  http_access(const node_context& node, const http_request& request);
 
   /// Determines caller() from the user and the headers of `request`.
-  /// @returns the refusal if the headers are invalid or the user may not impersonate.
+  /// @returns the refusal if the headers are invalid, if the user may not impersonate, or if the
+  /// end
+  ///   user has the name of a user.
   [[nodiscard]] std::optional<http_response> identify_caller(const http_request& request);
   /// Returns the end user that the request names, or else the user with the user's groups.
   const principal& caller() const { return caller_; }
   /// Returns true if the request names an end user.
   bool is_impersonating() const { return is_impersonating_; }
 
-  /// Returns true if the program vouches for the request: it has passed the request to serve(), or
-  /// app::authenticate has named its end user. The program has the role `write`.
-  bool is_program() const { return is_program_; }
+  /// Returns true if the program is responsible for the client's login: the client is an end user
+  /// or a visitor of app::authenticate or of serve().
+  bool is_end_user() const { return kind_ != client_kind::user; }
+  /// Returns against whose shares the request counts.
+  share_id holder() const { return holder_; }
   /// See is_from_public().
   bool is_public() const { return is_public_; }
   /// Returns true once the login of the end user has ended.
@@ -57,7 +55,7 @@ class http_access {
   /// Returns the id of the end user, or else of the user, or else of the client's address.
   sender_id sender() const {
     if (is_impersonating_) return sender_id_of(caller_.name, peer_);
-    return is_program_ ? sender_id::program : sender_id_of(client_.user, peer_);
+    return kind_ == client_kind::vouched ? sender_id::program : sender_id_of(client_.user, peer_);
   }
   /// Returns the client's role and prefixes. Never returns null. A removed user has no role, and
   /// neither has a user who can no longer vouch for caller(), for example after leaving a group.
@@ -83,13 +81,26 @@ class http_access {
   void audit(std::string action, const http_reply& reply) const;
 
  private:
+  enum class client_kind {
+    user,     ///< One of the users, or the anonymous user.
+    visitor,  ///< A client whom app::authenticate does not know. Has the role in `anonymous`.
+    vouched   ///< Has the role `write`, because app::authenticate or serve() has admitted it.
+  };
+  static client_kind kind_of(const node_context& node, const http_request& request);
+
   std::shared_ptr<const user> rights_of_user() const;
+  /// Returns true if `client` may name an end user. `table` may be null.
+  bool may_impersonate(const user_table* table, const user& client) const;
+  /// Makes `end_user` the caller. Returns the refusal if a user has that name.
+  std::optional<http_response> act_for(principal end_user);
 
   const node_context* node_;
   login client_;
   std::string peer_;
   http_port port_;
-  bool is_program_;
+  client_kind kind_;
+  share_id holder_;
+  bool may_be_anonymous_;
   bool is_public_;
   principal caller_;
   bool is_impersonating_ = false;

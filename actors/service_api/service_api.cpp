@@ -27,6 +27,15 @@ status read_retry_headers(const http_request& request, const http_access& access
   if (const auto header = headers.find("Idempotency-Key"); header != headers.end()) {
     const auto& key = header->second;
     if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: must not be empty"};
+    // All visitors share one set of keys. With keys from a counter or a clock, one visitor's
+    // request would count as the retry of another's, and get that reply.
+    constexpr std::size_t visitor_key_bytes_min = 16;
+    const bool is_visitor = access.is_end_user() && access.caller().name.empty();
+    if (is_visitor && key.size() < visitor_key_bytes_min)
+      return failure{
+          errc::invalid_input,
+          "Idempotency-Key: without a login, the key must be random and have at least 16 "
+          "characters, as from crypto.randomUUID()"};
     // The key is combined with the user and the caller, so that nobody gets another's reply.
     options.idempotency_key = idempotency_key_of(access.user_name(), access.caller().name, key);
     options.temporary_key_seconds = temporary_key_seconds(key);
@@ -122,7 +131,7 @@ std::vector<route> service_api::routes(std::function<void(routed_request&)> list
     if (owner != nullptr && owner->find(listing.names[1]) != nullptr)
       return reject_call(listing, 405, "send requests with POST and a JSON body");
     // No handler could refuse the list, and keys are often the names of the end users.
-    if (listing.access.is_program() || listing.request.port != http_port::admin)
+    if (listing.access.is_end_user() || listing.request.port != http_port::admin)
       return reject_call(listing, 403, "the keys are not public; list them at the admin address");
     list_keys(listing);
   };
@@ -178,8 +187,9 @@ void service_api::call_service(routed_request& call) const {
   // A handler that sees no caller could not keep an end user away from other users' records.
   const auto* actor = node_->entity_host->find_actor(call.names[0]);
   if (actor == nullptr || actor->is_caf_actor) {
-    if (call.access.is_program())
-      return reject_call(call, 403, "end users may send only the requests of entities and actors");
+    if (call.access.is_end_user())
+      return reject_call(
+          call, 403, "end users and visitors may send only the requests of entities and actors");
     if (call.access.is_impersonating())
       return calls_.refuse(call.names[0], no_caller_response(), call.reply);
   }

@@ -143,6 +143,7 @@ actor_harness::~actor_harness() = default;
 std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
                                                 std::shared_ptr<capnp::MessageBuilder> body,
                                                 std::chrono::milliseconds timeout,
+                                                const std::optional<principal>& caller,
                                                 const request_origin& origin) {
   check_timeout(timeout);
 
@@ -162,10 +163,9 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
       post(caf::actor_cast<caf::actor>(to), task{[result, ended] { result->complete(ended); }});
     };
     execute_request request{type, body, complete, {.timeout = timeout}};
-    if (origin.send_id.empty())
-      request.options.on_behalf_of = origin.caller;
-    else
-      request.send = std::make_shared<const request_origin>(origin);
+    request.options.on_behalf_of = caller;
+    if (caller) request.flow.holder.end_user = share_id::end_user_of(caller->name);
+    if (!origin.send_id.empty()) request.send = std::make_shared<const request_origin>(origin);
     start_actor_call(proxy, receiver_.name, std::move(request));
   };
   if (is_running_)

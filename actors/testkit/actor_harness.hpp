@@ -30,9 +30,12 @@ class actor_harness final : private call_transport {
                 const alone_options& options);
   ~actor_harness() override;
 
-  /// Passes a request to the actor, and runs the actor until it is idle.
+  /// Passes a request to the actor, and runs the actor until it is idle. Without `caller`, the
+  /// request comes from the program. `origin` describes the send of an entity, if it has an id.
   std::shared_ptr<call_state> call(std::uint64_t type, std::shared_ptr<capnp::MessageBuilder> body,
-                                   std::chrono::milliseconds timeout, const request_origin& origin);
+                                   std::chrono::milliseconds timeout,
+                                   const std::optional<principal>& caller,
+                                   const request_origin& origin);
   void advance(duration length);
   void set_job_duration(duration length);
   void set_reachable(const std::string& name, bool is_reachable);

@@ -71,7 +71,9 @@ class observed_records final : public record_view {
     return first_keys_of(records_, range, count_max, [](auto& each) { return &each.first; });
   }
   std::int64_t now_ms() const override { return time_ms; }
+  bool is_from_program() const override { return is_call_of_program; }
 
+  bool is_call_of_program = false;  ///< Describes the latest call.
   /// The current time, which only the test advances. It starts at 2026-01-01T00:00:00Z.
   std::int64_t time_ms = 1'767'225'600'000;
   /// Is called after each write of a hidden record. `is_new` is false if the key had a record.
@@ -466,8 +468,9 @@ entity_harness::entity_harness(receiver_info entity, std::string key) {
 entity_harness::~entity_harness() = default;
 
 std::shared_ptr<call_state> entity_harness::call(std::uint64_t type, capnp::AnyPointer::Reader body,
-                                                 const principal& caller) {
+                                                 const std::optional<principal>& caller) {
   auto& self = *partition_;
+  self.records.is_call_of_program = !caller;
 
   // Waiting for the result does nothing, because only the test advances the time.
   auto result = std::make_shared<call_state>([](call_state&) {});
@@ -475,7 +478,7 @@ std::shared_ptr<call_state> entity_harness::call(std::uint64_t type, capnp::AnyP
                                               .key = self.key,
                                               .type = type,
                                               .body = body,
-                                              .caller = &caller,
+                                              .caller = caller ? &*caller : nullptr,
                                               .accepts_late_reply = true});
 
   // The handler replies at once, or keeps the request open, or rejects it.

@@ -20,7 +20,7 @@ class entity_harness {
 
   /// Runs the handler for `body`. The call is complete unless the handler keeps the request open.
   std::shared_ptr<call_state> call(std::uint64_t type, capnp::AnyPointer::Reader body,
-                                   const principal& caller);
+                                   const std::optional<principal>& caller);
   bool cancel(const std::shared_ptr<call_state>& call);
   /// Fires the timers that become due within `length`, each at its due time.
   void advance(std::chrono::milliseconds length);

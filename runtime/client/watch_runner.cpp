@@ -151,9 +151,10 @@ bool watch_runner::handle_event(const server_event& event) {
 bool watch_runner::report_if_final(const attempt_result& failed) {
   if (failed.is_retryable) return false;
 
-  // A rejected query ends its watch.
+  // A rejected query ends its watch, and so does a state that the entity's allow() refuses.
+  const auto reason = failed.outcome.reason;
   const bool is_query = watch_->read.body != nullptr;
-  if (is_query && failed.outcome.reason != message::Reason::UNREACHABLE) {
+  if (is_query ? reason != message::Reason::UNREACHABLE : reason == message::Reason::FORBIDDEN) {
     access_.run_callback([&] {
       watch_->end(failed.outcome, [this](const std::string& line) { access_.report_error(line); });
     });

@@ -516,7 +516,7 @@ void check_anonymous_access(const toml_reader& file, const cluster_config& confi
                             const std::vector<std::string>& public_keys) {
   const auto from = *file.table("cluster");
   if (config.anonymous == "none" && config.users.empty())
-    from.fail("anonymous", "\"none\" would lock out every client; set users as well");
+    from.fail("anonymous", "\"none\" would lock out the operators; set users as well");
   if (!config.users.empty() || !config.anonymous.empty() || config.insecure) return;
 
   // Without any of these keys, everybody may do anything, which is safe only on loopback.

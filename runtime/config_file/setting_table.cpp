@@ -45,7 +45,8 @@ const setting_rows<cluster_config>& cluster_keys() {
       boolean("insecure", &config::insecure).changes(at_once),
       boolean("auto_init", &config::auto_init).changes(at_founding),
       parsed({"users", text}, &config::users, read_file_path).changes(at_once),
-      choice("anonymous", &config::anonymous, plain_words({"none", "read", "write", "operate"}))
+      choice("anonymous", &config::anonymous,
+             plain_words({"none", "monitor", "read", "write", "operate"}))
           .changes(at_once),
       parsed({"http_hosts", list}, &config::http_hosts, read_http_hosts).changes(at_once),
       parsed({"http_origins", list}, &config::http_origins, read_http_origins).changes(at_once),

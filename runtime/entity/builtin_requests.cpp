@@ -477,13 +477,15 @@ bool is_read(const hosted_service& owner, message::Invoke::Reader request) {
 }
 
 /// Returns the handler and the key against which a crash in `request` counts. A request that only
-/// fetches a reply or the state names no handler, so that it still works while the handler is
-/// parked.
+/// fetches a reply or the state names none of the handlers, so that it still works while a handler
+/// is parked.
 request_class classify_call(const hosted_service& owner, message::Invoke::Reader request) {
   const auto key = text_of(request.getKey());
   if (request.getCancels()) return {intern_handler_label("cancellation of " + owner.name()), key};
   if (request.hasResume() || request.getFindsFirstAttempt()) return {.key = key};
   const auto* entity = owner.find(request.getEntity().cStr());
+  if (entity != nullptr && entity->read_check && request.getType() == 0)
+    return {entity->read_check->label, key};
   const auto* handler = entity == nullptr ? nullptr : entity->find(request.getType());
   return {handler == nullptr ? nullptr : handler->label, key};
 }

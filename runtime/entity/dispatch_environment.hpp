@@ -88,6 +88,8 @@ class dispatch_environment {
   /// Returns the id by which receivers tell this process from earlier ones (inbox.hpp), or 0.
   virtual std::uint32_t process() const { return 0; }
   virtual bool is_multi_writer() const { return false; }
+  /// See random_source::secret(). Any thread may call this function.
+  virtual std::uint64_t draw_secret() const { return 0; }
   /// Returns the size of the messages that the partition has set aside.
   virtual std::uint64_t aside_bytes() const { return 0; }
   /// See work_index::backlog_bytes().

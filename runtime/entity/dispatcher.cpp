@@ -116,13 +116,15 @@ work_id work_id_of(StoredMessage::Reader pending) {
 
 }  // namespace
 
-handler_input input_of_call(message::Invoke::Reader request, const detail::handler_info* handler) {
-  if (!request.getAcceptsLateReply() || request.getIdempotencyKey() == 0)
-    return {.call = request, .handler = handler};
-  return {.call = request,
-          .request_id = keyed_request_id(request),
-          .fingerprint = fingerprint_of_call(request),
-          .handler = handler};
+handler_input input_of_call(message::Invoke::Reader request, const detail::handler_info& handler,
+                            bool is_from_program) {
+  handler_input input{
+      .call = request, .handler = &handler, .needs_access = handler.allow && !is_from_program};
+  if (request.getAcceptsLateReply() && request.getIdempotencyKey() != 0) {
+    input.request_id = keyed_request_id(request);
+    input.fingerprint = fingerprint_of_call(request);
+  }
+  return input;
 }
 
 std::string scheduled_name(section part, std::string_view name) {
@@ -172,13 +174,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
   }
 
   // The third reads the entity's state.
-  if (request.getType() == state_read_type) {
-    records_.read_only();
-    const stored_record<capnp::AnyPointer> state{
-        records_.get(kind_prefix(entity->name).append(key))};
-    reply.getRoot<capnp::AnyPointer>().set(*state);
-    return;
-  }
+  if (request.getType() == state_read_type) return read_state(*entity, request, reply);
 
   // During a rolling upgrade, the node that took the call may run another version than this one.
   const auto* handler = entity->find(request.getType());
@@ -195,11 +191,29 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
   // Run the handler. Its exception rejects the whole request.
   if (handler->is_read_only) records_.read_only();
   try {
-    call({entity, handler}, input_of_call(request, handler), reply);
+    call({entity, handler}, input_of_call(request, *handler, records_.is_from_program()), reply);
   } catch (...) {
     throw inner_rejection{environment_.explain_exception(*handler, request.getBody())};
   }
   finish();
+}
+
+void dispatcher::read_state(const detail::receiver_info& entity, message::Invoke::Reader request,
+                            capnp::MessageBuilder& reply) {
+  records_.read_only();
+  if (entity.read_check && !records_.is_from_program()) {
+    const auto& check = *entity.read_check;
+    try {
+      small_message_builder no_reply;
+      call({&entity, &check}, {.call = request, .handler = &check, .needs_access = true}, no_reply);
+    } catch (...) {
+      throw inner_rejection{environment_.explain_exception(check, {})};
+    }
+  }
+
+  const stored_record<capnp::AnyPointer> state{
+      records_.get(kind_prefix(entity.name).append(text_of(request.getKey())))};
+  reply.getRoot<capnp::AnyPointer>().set(*state);
 }
 
 void dispatcher::resume(const detail::receiver_info& entity, message::Invoke::Reader request,
@@ -398,7 +412,7 @@ std::optional<std::string> dispatcher::reason_to_upgrade(StoredMessage::Reader p
   if (entity == nullptr || (handler == nullptr && needs_handler))
     return fmt::format(
         "{} has no handler for the message type @0x{:x} from {}; finish the upgrade, restore the "
-        "handler, or run `pending park {} @0x{:x}`",
+        "handler, or run `pending park {} @0x{:x} --all-keys`",
         describe(receiver), pending.getType(), describe(sender), receiver.getName().cStr(),
         pending.getType());
   if (handler != nullptr) {

@@ -35,7 +35,8 @@ inline bool has_run(const dispatch_result& result) {
 }
 
 /// Adds the id and the fingerprint of the request that the call may open.
-handler_input input_of_call(message::Invoke::Reader request, const detail::handler_info* handler);
+handler_input input_of_call(message::Invoke::Reader request, const detail::handler_info& handler,
+                            bool is_from_program);
 
 class dispatcher {
  public:
@@ -106,6 +107,8 @@ class dispatcher {
   /// Reads the state of a client's open request, after cancelling it if the client asks for that.
   void resume(const detail::receiver_info& entity, message::Invoke::Reader request,
               message::LateReply::Builder out);
+  void read_state(const detail::receiver_info& entity, message::Invoke::Reader request,
+                  capnp::MessageBuilder& reply);
   void call(const target& to, const handler_input& input, capnp::MessageBuilder& reply);
   /// Writes the state of the client's request `id`. Returns false if there is no such request.
   bool find_late_reply(const handler_input& input, std::string_view id,

@@ -88,6 +88,11 @@ void answer_as_cancelled(outbox& records, message::StoredMessage::Reader cancell
 
 }  // namespace
 
+void run_handler_if_allowed(const handler_input& input, detail::invocation& run) {
+  if (input.needs_access) detail::require_access(*input.handler, run, run.actions->caller());
+  input.handler->run(run);
+}
+
 std::string entity_transaction::staged_message::destination() const {
   if (is_for_effect) return destination_of_effect(to, key);
   return std::string{to.service} + '/' + std::to_string(partition);
@@ -419,7 +424,12 @@ std::string entity_transaction::served_request() {
 /// that an operator can see it, and only if it is small.
 std::string entity_transaction::open_request() {
   constexpr std::size_t shown_words_max = 128;
-  auto id = input_.request_id.empty() ? sortable_hex(records_.next_serial()) : input_.request_id;
+  auto id = input_.request_id;
+  if (id.empty()) {
+    id = sortable_hex(records_.next_serial());
+    // Callers without a name cannot be told apart, so only the id keeps one from another's reply.
+    if (input_.call) id += sortable_hex(environment_.draw_secret());
+  }
   requests().open(edited_copy(input_.pending, [&](auto open) {
     open.setCreatedMillis(run_.now_ms);
     open.setType(input_.handler->type());

@@ -28,7 +28,11 @@ struct handler_input {
   const detail::handler_info* handler = nullptr;  ///< Null if only the flow needs the input.
   bool runs_no_code = false;  ///< If true, the flow may have steps that this version lacks.
   trace_context trace = {};   ///< The span in which the code runs.
+  bool needs_access = false;  ///< True for a call that the entity's allow() must admit.
 };
+
+/// Runs `input.handler`, which must not be null. Throws `forbidden` instead if allow() refuses.
+void run_handler_if_allowed(const handler_input& input, detail::invocation& run);
 
 /// What the dispatcher must do after entity_transaction::commit().
 struct transaction_result {

@@ -100,7 +100,7 @@ transaction_result handler_runner::handle(const entity_run& entity, const handle
                                           detail::invocation& run) {
   const auto start_bytes = written_bytes();
   auto call_handler = [&](entity_transaction&, detail::invocation&) {
-    if (input.handler != nullptr) input.handler->run(run);
+    if (input.handler != nullptr) run_handler_if_allowed(input, run);
   };
   transaction_body body{call_handler};
   auto result = environment_.tracer() != nullptr && input.handler != nullptr

@@ -159,6 +159,10 @@ void node_environment::count_opened_request(const std::string& entity) {
   owner_.index.count_opened(partition_, entity);
 }
 
+std::uint64_t node_environment::draw_secret() const {
+  return host_.node().ports.random->secret();
+}
+
 bool node_environment::remembers_crashes() const {
   return host_.node().crashes->remembers_crashes();
 }

@@ -163,7 +163,7 @@ class speculation::early_run {
       run_.body = **body_;
     }
     transaction_.emplace(*wave_.environment_, records_, entity.type, input_, run_);
-    transaction_->run([this] { input_.handler->run(run_); });
+    transaction_->run([this] { run_handler_if_allowed(input_, run_); });
   } catch (const limit_error&) {
     transaction_.reset();
   } catch (const rejected&) {
@@ -179,7 +179,7 @@ class speculation::early_run {
 
     // The early run counts only if it has had the same input, and has read the same records.
     const bool has_same_input =
-        input.handler == input_.handler &&
+        input.handler == input_.handler && input.needs_access == input_.needs_access &&
         content_of(input).equals(content_of(input_)) == capnp::Equality::EQUAL;
     if (!has_same_input || !view_.validate(records.records())) return std::nullopt;
 
@@ -278,7 +278,7 @@ bool speculation::add(message::Request::Reader request) {
   const auto key = text_of(call.getKey());
   const auto work = running_work::of_request(handler->label, key, sender_id{request.getSender()});
   if (check_parked(host_.node(), work)) return false;
-  return add({*entity, key}, input_of_call(call, handler), work);
+  return add({*entity, key}, input_of_call(call, *handler, request.getIsFromProgram()), work);
 }
 
 std::optional<transaction_result> speculation::commit(const entity_run& entity,

@@ -38,12 +38,12 @@ class guarded_view final : public record_view {
  public:
   /// Only a step of a restore, for which `is_restore` is true, may store reserved keys.
   guarded_view(const service& target, record_view& base, request_budget& budget,
-               std::string_view trace = {}, bool is_restore = false)
+               message::Request::Reader request = {}, bool is_restore = false)
       : target_(target),
         base_(base),
         budget_(budget),
         partition_(base.partition()),
-        trace_(trace),
+        request_(request),
         is_restore_(is_restore) {}
 
   /// Returns the first stored key that was written and belongs to another partition.
@@ -97,7 +97,8 @@ class guarded_view final : public record_view {
   void use_reserve() override { base_.use_reserve(); }
   std::uint64_t revision(std::string_view key) override { return base_.revision(key); }
   partition_id partition() const override { return partition_; }
-  std::string_view trace() const override { return trace_; }
+  std::string_view trace() const override { return text_of(request_.getTrace()); }
+  bool is_from_program() const override { return request_.getIsFromProgram(); }
 
  private:
   void check_put(std::string_view key, std::string_view value) {
@@ -128,7 +129,7 @@ class guarded_view final : public record_view {
   record_view& base_;
   request_budget& budget_;
   partition_id partition_;
-  std::string_view trace_;
+  message::Request::Reader request_;
   bool is_restore_;
   std::optional<std::string> foreign_key_;
   pinned_bytes large_record_;
@@ -310,7 +311,7 @@ execution_result execute(const service& target, message::Request::Reader request
     // The handler runs under a budget, on a view that watches its writes.
     small_message_builder reply;
     request_budget budget{limits, &reply};
-    guarded_view guard{target, records, budget, text_of(request.getTrace()),
+    guarded_view guard{target, records, budget, request,
                        /*is_restore=*/type == &import_request_type()};
     budget.run([&] { run_request_handler(node, *type, guard, request.getBody(), reply); });
 

@@ -21,6 +21,7 @@ const char* service::next_task_label() const {
 service& service::add_receiver(detail::receiver_info receiver) {
   for (auto& handler : receiver.handlers)
     handler.label = intern_label(handler.name() + " to " + receiver.name);
+  if (receiver.read_check) receiver.read_check->label = intern_label("read of " + receiver.name);
   if (receiver.kind == detail::receiver_kind::entity) {
     // A named kind for the hidden records also hides these records from record-level handlers.
     kinds_->set_name(capnp::Schema::from<message::StoredMessage>(), entities::hidden_kind);

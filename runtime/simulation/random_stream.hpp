@@ -22,6 +22,7 @@ class random_stream final : public random_source {
   explicit random_stream(std::uint64_t seed);
 
   std::uint64_t next() override;
+  std::uint64_t secret() override { return next(); }
   using random_source::between;
   /// Returns a uniformly distributed duration in [low, high].
   duration between(duration low, duration high);

@@ -16,6 +16,7 @@ struct outside_call {
   std::string user;
   std::uint64_t id;         ///< Unique among the connections to `entry`, and not 0.
   bool is_counted = false;  ///< If true, the gateway counts and traces the call.
+  std::optional<std::string> end_user = {};  ///< Whose share the call takes. See share_holder.
 
   template <class Request, class Reply, class Fill>
   call_result<Reply> send(Fill fill, const submit_options& options = {}) const {
@@ -27,7 +28,7 @@ struct outside_call {
                             .body = std::make_shared<capnp::MallocMessageBuilder>(16),
                             .callback = [open](call_outcome ended) { open->complete(ended); },
                             .options = options,
-                            .flow = {.user = request_source::user_of(user),
+                            .flow = {.holder = share_holder{user, end_user}.id(),
                                      .caller = id,
                                      .sender = sender_id_of(user, {})},
                             .node = host};

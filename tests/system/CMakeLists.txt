@@ -5,6 +5,7 @@ understudy_test_program(echo_actor SOURCES actors/echo_main.cpp LINK understudy:
 understudy_test_program(singleton_desk SOURCES actors/desk_main.cpp LINK understudy::app test_schemas)
 understudy_test_program(tally SOURCES actors/tally_main.cpp LINK understudy::app tally_schemas)
 understudy_test_program(site SOURCES site/site_main.cpp LINK understudy::app tally_schemas)
+understudy_test_program(site_access SOURCES site/access_main.cpp LINK understudy::app tally_schemas)
 understudy_test_program(flows SOURCES orders/flows_main.cpp LINK understudy::app test_schemas orders_schemas)
 understudy_test_program(crashing_kv SOURCES limits/crashing_kv_main.cpp LINK understudy::app understudy::kv_parts)
 understudy_test_program(flooded SOURCES limits/flooded_main.cpp LINK understudy::app understudy::kv_parts test_schemas)
@@ -47,6 +48,7 @@ if(NOT UNDERSTUDY_SANITIZE)  # A sanitizer multiplies the resident size.
                       COMMAND ${limits}/memory_limit_test.py $<TARGET_FILE:kv> --replication leader-follower --limit-mib 160)
   understudy_test_run(memory_limit LABEL cluster COST 200 PROCESSORS 2 SOAK COMMAND ${limits}/memory_limit_test.py $<TARGET_FILE:kv>)
   understudy_test_run(site_visitors LABEL cluster COST 20 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/site/visitors_test.py $<TARGET_FILE:site>)
+  understudy_test_run(access_table LABEL cluster COST 30 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/site/access_test.py $<TARGET_FILE:site_access>)
   understudy_test_run(site_behind_nginx LABEL cluster COST 30 PROCESSORS 2
                       COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/site/nginx_test.py $<TARGET_FILE:site>)
 endif()

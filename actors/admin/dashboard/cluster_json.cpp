@@ -455,6 +455,19 @@ std::vector<finding> cluster_findings(const cluster_snapshot& snapshot) {
   return cluster_renderer{snapshot, document_form::for_reader}.findings();
 }
 
+std::vector<std::string> nodes_of_release(const cluster_snapshot& snapshot,
+                                          std::string_view version) {
+  std::vector<std::string> names;
+  for (const auto& each : snapshot.view->nodes) {
+    const auto* known = snapshot.record.find(each.name);
+    if (known == nullptr) continue;
+    opened_frame report{known->report};
+    if (report.body<message::NodeReport>().getStatus().getVersion().cStr() == version)
+      names.push_back(each.name);
+  }
+  return names;
+}
+
 stop_advice advise_stop(const cluster_snapshot& snapshot) {
   return cluster_renderer{snapshot, document_form::for_reader}.advice();
 }

@@ -91,6 +91,8 @@ std::vector<route> work_routes() {
   constexpr auto operate = user_role::operate;
   constexpr query_parameter age{"stuck_seconds", query_parameter::kind::number, 0, UINT32_MAX};
   constexpr query_parameter rate{"rate", query_parameter::kind::number, 1, 1'000'000};
+  constexpr auto all_types = boolean_parameter("all_types");
+  constexpr auto all_keys = boolean_parameter("all_keys");
   // clang-format off
   return {
       {"GET", "/api/v1/entities/{service}/{entity}", operate, inspect_entity,
@@ -104,15 +106,15 @@ std::vector<route> work_routes() {
       {"POST", "/api/v1/entities/{service}/{entity}/{message}", operate, send_to_entities,
        {{"key"}, {"id"}}, opaque_body{}, route::by_first_parameter},
       {"POST", "/api/v1/entities/{service}/{entity}/{message}", operate, send_to_entities,
-       {{"id"}, {"prefix"}, rate}, opaque_body{}},
+       {{"id"}, {"prefix"}, boolean_parameter("all"), rate}, opaque_body{}},
       {"POST", "/api/v1/broadcasts/{id}/cancel", operate, cancel_broadcast},
       {"GET", "/api/v1/pending", operate, summarize_pending_work},
       {"GET", "/api/v1/pending/{service}/{receiver}", operate, list_pending_work,
        {{"type"}, {"key"}, {"cursor"}, page_limit}},
       {"POST", "/api/v1/pending/{service}/{receiver}/park", operate, park_work,
-       {{"type"}, {"key"}, boolean_parameter("discard")}},
+       {{"type"}, all_types, {"key"}, all_keys, boolean_parameter("discard")}},
       {"POST", "/api/v1/pending/{service}/{receiver}/unpark", operate, unpark_work,
-       {{"type"}, {"key"}}},
+       {{"type"}, all_types, {"key"}, all_keys}},
       {"POST", "/api/v1/pending/{service}/{receiver}/retry", operate, retry_effects,
        {{"type"}, {"key"}, {"cursor"}, page_limit}},
       {"GET", "/api/v1/dead-letters/{service}", operate, list_dead_letters, {{"cursor"}}},
@@ -142,7 +144,7 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
 // -- The table
 
 std::vector<route> admin_api::status_routes() const {
-  constexpr auto anybody = user_role::none, read = user_role::read;
+  constexpr auto anybody = user_role::none, monitor = user_role::monitor;
   const auto scrape = [this](const routed_request& call) {
     send_metrics(*node_, reported_, call.reply);
   };
@@ -153,13 +155,13 @@ std::vector<route> admin_api::status_routes() const {
       {"GET", "/readyz", anybody, std::bind_front(&admin_api::send_readiness, this),
        {}, {}, route::socket_thread | route::any_parameters | route::both_ports},
       {"GET", "/api/v1/node-keys", anybody, send_node_keys},
-      {"GET", "/metrics", read, scrape},
-      {"GET", "/api/v1/status", read, std::bind_front(&admin_api::send_status, this),
+      {"GET", "/metrics", monitor, scrape},
+      {"GET", "/api/v1/status", monitor, std::bind_front(&admin_api::send_status, this),
        {boolean_parameter("partitions")}},
-      {"GET", "/api/v1/cluster", read, std::bind_front(&cluster_api::handle, &cluster_),
+      {"GET", "/api/v1/cluster", monitor, std::bind_front(&cluster_api::handle, &cluster_),
        {boolean_parameter("status")}},
-      {"GET", "/api/v1/nodes", read, send_node_list},
-      {"GET", "/api/v1/view", read, send_view}};
+      {"GET", "/api/v1/nodes", monitor, send_node_list},
+      {"GET", "/api/v1/view", monitor, send_view}};
   // clang-format on
   add_dashboard_routes(rows);
 
@@ -267,12 +269,12 @@ void admin_api::send_readiness(const routed_request& call) const {
 
     // A load balancer needs only the status code. The texts name nodes and their addresses.
     const auto& verdict = readiness_.response;
-    if (!call.access.is_public() && call.access.allows(user_role::read))
+    if (!call.access.is_public() && call.access.allows(user_role::monitor))
       call.reply.send(verdict);
     else if (verdict.status == 200)
       call.reply.send(http_status(200, "ready"));
     else
-      call.reply.send(http_error(503, "the node is not ready; the reason needs the role read"));
+      call.reply.send(http_error(503, "the node is not ready; the reason needs the role monitor"));
   });
 }
 

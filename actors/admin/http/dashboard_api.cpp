@@ -55,7 +55,7 @@ void add_dashboard_routes(std::vector<route>& routes) {
                         {"Referrer-Policy", "same-origin"},
                         {"X-Content-Type-Options", "nosniff"}}});
     };
-    routes.push_back({"GET", std::string{each.path}, user_role::read, send});
+    routes.push_back({"GET", std::string{each.path}, user_role::monitor, send});
   }
 }
 

@@ -425,8 +425,10 @@ class operator_call {
                                   body.initRoot<capnp::DynamicStruct>(handler->request));
     if (!parsed) throw rejected{parsed.error().text};
 
-    // The partitions deliver independently, so each gets its share of the rate.
     const auto key = key_parameter("key");
+    if (key.empty()) require_one_of("prefix", "all", "key, prefix and all=true");
+
+    // The partitions deliver independently, so each gets its share of the rate.
     const auto rate =
         static_cast<double>(call_.number("rate", broadcast_rate_default)) / owner->partitions;
     const auto fill = [id, &entity, rate, key, prefix = key_parameter("prefix"),
@@ -467,10 +469,14 @@ class operator_call {
   }
 
   void list_pending() const { if_receiver_exists(&operator_call::find_work); }
-  void park() const { if_receiver_exists(&operator_call::set_rule); }
+  void park() const {
+    require_explicit_rule();
+    if_receiver_exists(&operator_call::set_rule);
+  }
   void retry() const { if_receiver_exists(&operator_call::retry_effects); }
 
   void unpark() const {
+    require_explicit_rule();
     const auto fill = [write = rule()](auto step) { write(step.initUnpark()); };
     round(nullptr, fill, report_removal)->ask_all(/*tolerates_failures=*/false);
   }
@@ -525,6 +531,18 @@ class operator_call {
     };
     const auto fill = [](auto step) { step.setSummarize(); };
     round(nullptr, fill, decide)->ask_all(/*tolerates_failures=*/true);
+  }
+
+  /// Throws unless the request has either the parameter `narrow` or the switch `wide`. If a missing
+  /// parameter selected everything, a client's unset variable would do so too.
+  void require_one_of(const char* narrow, const char* wide, const char* choices) const {
+    if (call_.request.query.contains(narrow) == call_.is_true(wide))
+      throw rejected{std::string{"pass exactly one of the parameters "} + choices};
+  }
+
+  void require_explicit_rule() const {
+    require_one_of("type", "all_types", "type and all_types=true");
+    require_one_of("key", "all_keys", "key and all_keys=true");
   }
 
   /// Returns the parameter `name`, which is a key or a prefix, or an empty string if it is absent.

@@ -1,11 +1,20 @@
 #include "actors/admin/http/settings_api.hpp"
 
+#include "actors/admin/dashboard/cluster_json.hpp"
+#include "actors/admin/dashboard/dashboard_actor.hpp"
 #include "actors/admin/http/nodes_api.hpp"
 #include "actors/service_api/responses.hpp"
+#include "runtime/caf/post.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/json/json.hpp"
+#include "runtime/node/settings/access_rules.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/shared_changes.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
 
 #include "actors/admin/http/api.capnp.h"
 
@@ -61,6 +70,28 @@ std::optional<versioned_text> replaced_text(const routed_request& call,
   return current;
 }
 
+/// Commits the text that `fill` writes. The response waits for the nodes, because each enforces the
+/// rights of its own view. A node of 0.1.0 cannot read a text that names the role `monitor`, and
+/// would go on with the earlier rights.
+void commit_text(const routed_request& call, bool names_monitor,
+                 const std::function<void(message::ClusterCommand::Builder)>& fill) {
+  if (!names_monitor) return respond_with_command(call, fill, /*awaits_nodes=*/true);
+
+  call.reply.set_fallback(call.node->timing.command_timeout() + event_loop_grace,
+                          unknown_response("the node does not respond; repeat the command"));
+  const auto on_reports = [call, fill](const auto& snapshot) {
+    call.reply.run_on_worker([call, fill, snapshot] {
+      const auto outdated = nodes_of_release(*snapshot, "0.1.0");
+      if (outdated.empty()) return respond_with_command(call, fill, /*awaits_nodes=*/true);
+      call.reply.send(conflict_response(
+          fmt::format("release 0.1.0 does not know the role monitor; first upgrade the nodes {}",
+                      fmt::join(outdated, ", "))));
+    });
+  };
+  post(call.node->registry->find(dashboard_key()),
+       cluster_query{on_reports, /*needs_new_collection=*/true});
+}
+
 }  // namespace
 
 void send_shared_text(const routed_request& call) {
@@ -75,7 +106,8 @@ void send_shared_text(const routed_request& call) {
 
 void replace_users(const routed_request& call) {
   const std::string wanted = call.body<message::SharedText>().getText();
-  const auto current = replaced_text(call, user_table::parse(wanted, "the users"));
+  const auto table = user_table::parse(wanted, "the users");
+  const auto current = replaced_text(call, table);
   if (!current) return;
 
   // The audit line describes the change instead of quoting the body, which has secrets. It also
@@ -87,11 +119,11 @@ void replace_users(const routed_request& call) {
                     call.reply);
   if (!text) return call.reply.send(conflict_response(text.error()));
 
-  // The response waits for the nodes, because each enforces the rights of its own view.
-  const auto fill = [&](auto command) {
-    write_text({*text, current->version}, command.initUpdateShared().initUsers());
-  };
-  respond_with_command(call, fill, /*awaits_nodes=*/true);
+  const auto is_monitor = [](const auto& each) { return each.second.role == user_role::monitor; };
+  commit_text(call, std::ranges::any_of(table->users(), is_monitor),
+              [next = versioned_text{*text, current->version}](auto command) {
+                write_text(next, command.initUpdateShared().initUsers());
+              });
 }
 
 void replace_settings(const routed_request& call, bool only_checks) {
@@ -109,10 +141,9 @@ void replace_settings(const routed_request& call, bool only_checks) {
   if (!valid) return call.reply.send(conflict_response(valid.error()));
   if (only_checks) return call.reply.send({200, "{}"});
 
-  const auto fill = [&](auto command) {
-    write_text(next, command.initUpdateShared().initSettings());
-  };
-  respond_with_command(call, fill, /*awaits_nodes=*/true);
+  commit_text(
+      call, access_rules_of(next.text).anonymous == user_role::monitor,
+      [next](auto command) { write_text(next, command.initUpdateShared().initSettings()); });
 }
 
 void delete_service(const routed_request& call) {

@@ -549,9 +549,9 @@ void add_missing_steps(const cluster_health& health, bool is_upgrading, finding_
 }
 
 finding parked_work_finding(message::StandingRule::Reader rule) {
-  const auto name =
-      fmt::format("{}{}{}{}", rule.getReceiver().cStr(), rule.getType().size() > 0 ? " " : "",
-                  rule.getType().cStr(), key_option(rule.getKey().cStr()));
+  const auto* type = rule.getType().size() > 0 ? rule.getType().cStr() : "--all-types";
+  const auto keys = rule.getKey().size() > 0 ? key_option(rule.getKey().cStr()) : " --all-keys";
+  const auto name = fmt::format("{} {}{}", rule.getReceiver().cStr(), type, keys);
   return findings::work_parked(rule.getReceiver(), name);
 }
 

@@ -29,7 +29,7 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
       attempt_(attempt),
       deadline_(deadline),
       type_(call.type),
-      user_(call.flow.user),
+      holder_(call.flow.holder),
       sender_(call.flow.sender),
       origin_(call.send),
       instance_(call.instance),
@@ -49,7 +49,7 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
   auto opened = std::make_shared<opened_frame>(std::move(received));
   const auto request = opened->body<message::ActorRequest>();
   type_ = request.getType();
-  user_ = request.getUser();
+  holder_ = share_id::of(request);
   sender_ = sender_id{request.getSender()};
   instance_ = request.getInstance();
   if (request.hasCaller() || request.hasSendId())

@@ -12,6 +12,7 @@
 #include "runtime/core/calls/outcome.hpp"
 #include "runtime/core/calls/running_work.hpp"
 #include "runtime/core/time.hpp"
+#include "runtime/core/users/share_holder.hpp"
 
 #include <caf/actor.hpp>
 #include <capnp/any.h>
@@ -63,8 +64,13 @@ class actor_request final : public detail::running_request {
 
   const attempt_id& attempt() const { return attempt_; }
   std::uint64_t type() const { return type_; }
-  /// Returns the request_source::user of an outside client, or 0 for an actor.
-  std::uint32_t user() const { return user_; }
+  /// Returns the share_id::user of an outside client, or 0 for an actor.
+  std::uint32_t user() const { return holder_.user; }
+  share_id holder() const { return holder_; }
+  /// Returns true if the program has sent the request on its own behalf.
+  bool is_from_program() const {
+    return holder_.number() == 0 && (!origin_ || origin_->caller.is_anonymous());
+  }
   sender_id sender() const { return sender_; }
   const detail::shared_origin& origin() const { return origin_; }
   /// See execute_request::instance.
@@ -111,7 +117,7 @@ class actor_request final : public detail::running_request {
   attempt_id attempt_;
   time_point deadline_;
   std::uint64_t type_;
-  std::uint32_t user_;
+  share_id holder_;
   sender_id sender_;
   detail::shared_origin origin_;
   std::uint64_t instance_;

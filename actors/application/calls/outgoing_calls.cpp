@@ -220,7 +220,8 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     out.setReceiverStart(sent.instance.start);
     out.setTimeoutMillis(
         static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(rest).count()));
-    out.setUser(pending.request.flow.user);
+    out.setUser(pending.request.flow.holder.user);
+    out.setEndUser(pending.request.flow.holder.end_user);
     out.setSender(static_cast<std::uint32_t>(pending.request.flow.sender));
     out.setIsForAnyNode(pending.spread.has_value());
     out.setActor(pending.to.name);

@@ -108,11 +108,13 @@ struct watched_record;
 /// One Invoke and its watchers.
 struct repeated_read {
   watched_record* record = nullptr;
-  std::string_view canonical;  ///< The canonical form of the Invoke: the key in `record->reads`.
+  std::string_view canonical;  ///< The canonical form of the Invoke, from the key of this read.
+  bool is_from_program = false;
   read_kind kind = read_kind::state;
   const detail::handler_info* handler = nullptr;  ///< Set for a query and a stream.
   std::vector<watcher_entry> watchers = {};
   sender_id sender = sender_id::program;  ///< The watcher for whom the latest read has run.
+  std::uint32_t end_user = 0;             ///< Of that watcher.
   std::uint64_t reads_started = 0;
   std::uint64_t reads_finished = 0;
   std::uint64_t local_reads = 0;  ///< The value of local_read_count() when the latest read started.
@@ -136,7 +138,9 @@ struct repeated_read {
 struct watched_record {
   const hosted_service* owner = nullptr;
   std::uint32_t partition = 0;
-  std::map<std::string, repeated_read> reads = {};
+  /// By the canonical Invoke and subscription::is_from_program. The program and a visitor may send
+  /// the same Invoke, but only the visitor must pass allow().
+  std::map<std::pair<std::string, bool>, repeated_read> reads = {};
   time_point paused_until = {};
   bool is_changed = false;  ///< True if all reads are dirty.
   timer pass_timer = {};    ///< For the next pass over the reads.
@@ -202,11 +206,17 @@ read_kind kind_of_read(message::Invoke::Reader invoke, const detail::handler_inf
   return has_cursor ? read_kind::stream : read_kind::query;
 }
 
-/// Returns true if the query itself has failed, so that repeating the query would not help.
+/// Returns true if the query or allow() has failed, so that repeating the read would not help.
 bool ends_watch(const repeated_read& read, const call_outcome& result) {
-  return read.handler != nullptr &&
-         (is_handler_rejection(result.reason) || is_handler_bug(result.reason) ||
-          result.reason == message::Reason::MALFORMED);
+  if (read.kind == read_kind::late_reply) return false;
+  if (read.kind == read_kind::state) {
+    // During a rollout, only the replica's version of the program may have allow().
+    const bool has_allow =
+        read.record->owner->find(read.invoke().getEntity().cStr())->read_check.has_value();
+    if (!has_allow) return result.reason == message::Reason::FORBIDDEN;
+  }
+  return is_handler_rejection(result.reason) || is_handler_bug(result.reason) ||
+         result.reason == message::Reason::MALFORMED;
 }
 
 /// Returns false for a failure that may concern only one read, such as an overload of its user or
@@ -282,7 +292,7 @@ class watch_hub final : public node_actor {
                                     watched_record{.owner = owner, .partition = partition})
                        .first->second;
     owner->is_watched = true;
-    auto& read = find_or_add(record, invoke, kind, handler);
+    auto& read = find_or_add(record, invoke, msg.watcher->is_from_program, kind, handler);
 
     // A read that is already running may be too old for this watcher, so ask for another.
     read.watchers.push_back({.target = msg.watcher, .first_read = read.reads_started + 1});
@@ -291,13 +301,17 @@ class watch_hub final : public node_actor {
   }
 
   static repeated_read& find_or_add(watched_record& record, message::Invoke::Reader invoke,
-                                    read_kind kind, const detail::handler_info* handler) {
+                                    bool is_from_program, read_kind kind,
+                                    const detail::handler_info* handler) {
     const auto words = capnp::canonicalize(invoke);
-    const auto [found, is_new] =
-        record.reads.try_emplace(std::string{words.asChars().begin(), words.asChars().size()});
+    std::string canonical{words.asChars().begin(), words.asChars().size()};
+    const auto [found, is_new] = record.reads.try_emplace({std::move(canonical), is_from_program});
     if (is_new)
-      found->second = {
-          .record = &record, .canonical = found->first, .kind = kind, .handler = handler};
+      found->second = {.record = &record,
+                       .canonical = found->first.first,
+                       .is_from_program = is_from_program,
+                       .kind = kind,
+                       .handler = handler};
     return found->second;
   }
 
@@ -378,7 +392,10 @@ class watch_hub final : public node_actor {
   /// Appends `read` to its group, and asks for a turn unless the group is busy.
   void queue_read(repeated_read& read) {
     read.state.queue();
-    if (!read.watchers.empty()) read.sender = read.watchers.front().target->sender;
+    if (!read.watchers.empty()) {
+      read.sender = read.watchers.front().target->sender;
+      read.end_user = read.watchers.front().target->end_user;
+    }
     const auto invoke = read.invoke();
     auto& group = groups_[{read.record->owner->name(), read.record->partition,
                            invoke.getCaller().getUser().cStr(), invoke.getType()}];
@@ -453,10 +470,9 @@ class watch_hub final : public node_actor {
     invoke->setRoot(read.invoke());
 
     // The replica's scheduler charges a query to its user, like the user's other requests.
-    request_source flow;
-    flow.sender = read.sender;
+    request_source flow{.sender = read.sender, .is_from_program = read.is_from_program};
     if (read.handler != nullptr)
-      flow.user = request_source::user_of(read.invoke().getCaller().getUser().cStr());
+      flow.holder = {share_id::user_of(read.invoke().getCaller().getUser().cStr()), read.end_user};
     const auto callback = [this, &group, &read](call_outcome result) {
       on_read(group, read, std::move(result));
       --group.running;
@@ -572,7 +588,8 @@ class watch_hub final : public node_actor {
     auto invoke = copy.getRoot<message::Invoke>();
     set_cursor(invoke, *read.handler, cursor);
     invoke.setPageBytesMax(page_bytes);
-    auto& next = find_or_add(*read.record, invoke.asReader(), read.kind, read.handler);
+    auto& next =
+        find_or_add(*read.record, invoke.asReader(), read.is_from_program, read.kind, read.handler);
     remove_watchers(read, [&](const watcher_entry& entry) {
       if (!is_selected(entry)) return false;
       // A watcher that has not taken any value yet still needs a read that starts after it.
@@ -584,7 +601,7 @@ class watch_hub final : public node_actor {
     mark_dirty(next);
   }
 
-  /// Ends the watches of a query that cannot succeed. After any other failure, tells the watchers
+  /// Ends the watches of a read that cannot succeed. After any other failure, tells the watchers
   /// that their value is stale.
   std::size_t on_failure(repeated_read& failed, const call_outcome& result) {
     if (ends_watch(failed, result)) {

@@ -146,7 +146,8 @@ void actor_host::admit(const std::shared_ptr<actor_request>& request) {
   // The scheduler keeps the order within a subflow. The calls of actors therefore share one, and
   // have no deadline. A client's request has one, so that it is rejected before the client gives
   // up.
-  const subflow_id subflow{user, key().value ^ (is_from_actor ? 0 : request->type())};
+  const auto flow_of_client = request->type() ^ request->holder().end_user;
+  const subflow_id subflow{user, key().value ^ (is_from_actor ? 0 : flow_of_client)};
   const auto deadline = is_from_actor ? time_point::max() : request->wait_limit(now());
   queue_.submit(*this, {run, subflow, deadline, request->frame_bytes()});
 }
@@ -314,6 +315,8 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     if (handler->has_responder)
       run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
     require_known_fields(handler->request, fields);
+    if (handler->allow && !request->is_from_program())
+      require_access(*handler, run, request->origin() ? request->origin()->caller : principal{});
     handler->run(run);
     return std::move(run.handler);
   };

@@ -72,6 +72,15 @@ void actor_scope::request_wake_up() {
   });
 }
 
+/// A full queue still admits a user below an equal share, so that a flood keeps nobody out. An end
+/// user leaves room for the others of its user.
+bool actor_scope::has_room_for_job(share_id holder) const {
+  const auto capacity = std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max;
+  if (jobs_.size() < capacity) return job_counts_.room(holder, capacity) > 0;
+  const auto held = job_counts_.usage_of(holder).of_user;
+  return held * job_counts_.user_count() < receiver_.queued_jobs_max;
+}
+
 void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,
                           job_callback on_end) {
   if (is_closed()) return;
@@ -79,14 +88,8 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
   on_end = continue_current_work(node(), std::move(on_end));
   auto request = actor_request::current();
   if (request && request_scope::innermost->follows_timer) request = nullptr;
-  const auto user = request ? request->user() : default_user;
-  auto& own_count = job_counts_[user];
-
-  // A full queue still admits a user below an equal share, so that a flood keeps nobody out.
-  const bool is_queue_full =
-      jobs_.size() >= std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max;
-  const bool has_used_share = own_count * job_counts_.size() >= receiver_.queued_jobs_max;
-  if (is_queue_full && has_used_share) {
+  const auto holder = request ? request->holder() : default_holder;
+  if (!has_room_for_job(holder)) {
     host_.defer([this, on_end = std::move(on_end)]() mutable {
       on_end(overloaded("its queue of jobs is full"));
     });
@@ -98,13 +101,13 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
   if (!runner) throw std::runtime_error{host_.node().name + " has no job runner"};
   const auto id = ++last_id_;
   jobs_.emplace(id, std::move(on_end));
-  ++own_count;
+  job_counts_.add(holder, 1);
   const auto body = std::shared_ptr<job_body>{
       new job_body{std::move(work), current_work(), node().ports.crash_recorder,
                    lifetime_.end.get_token(), observes_stop}};
   if (!job_owner_) job_owner_ = std::make_shared<job_owner>();
-  const auto finish = [this, id, user, body, link = request_link::current()] {
-    link.run([&] { finish_job(id, user, *body); });
+  const auto finish = [this, id, holder, body, link = request_link::current()] {
+    link.run([&] { finish_job(id, holder, *body); });
   };
   post(runner, submit_job{.actor = receiver_.name,
                           .concurrency = receiver_.concurrency,
@@ -115,14 +118,13 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
                           .on_end = task{finish},
                           .request = request && request->is_open() ? request : nullptr,
                           .submitted_at = host_.now(),
-                          .user = user});
+                          .holder = holder.number()});
 }
 
-void actor_scope::finish_job(std::uint64_t id, std::uint32_t user, const job_body& ended) {
+void actor_scope::finish_job(std::uint64_t id, share_id holder, const job_body& ended) {
   auto finished = jobs_.extract(id);  // Makes room for a job that the callback starts.
   if (!finished) return;
-  --job_counts_[user];
-  if (job_counts_[user] == 0) job_counts_.erase(user);
+  job_counts_.remove(holder, 1);
 
   if (ended.thrown) return finished.mapped()(rejection_of_job(ended.thrown));
   if (ended.state == job_state::dropped)

@@ -9,6 +9,7 @@
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/coroutine_stack.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
+#include "runtime/node/limits/share_ledger.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/node/node_watcher.hpp"
 
@@ -74,7 +75,7 @@ class actor_scope {
   /// Returns what the running jobs hold, or null if no job has been submitted. Call after close().
   std::shared_ptr<job_owner> take_job_owner() { return std::move(job_owner_); }
 
-  std::uint32_t default_user = 0;  ///< In whose turn a job starts that belongs to no request.
+  share_id default_holder = {};  ///< In whose turn a job starts that belongs to no request.
 
  private:
   struct running_monitor {
@@ -87,7 +88,8 @@ class actor_scope {
   shared_function<void()> canceller(const char* what, Cancel cancel);
   bool is_closed() const { return lifetime_.end.stop_requested(); }
   void request_wake_up();
-  void finish_job(std::uint64_t id, std::uint32_t user, const job_body& ended);
+  bool has_room_for_job(share_id holder) const;
+  void finish_job(std::uint64_t id, share_id holder, const job_body& ended);
   call_outcome overloaded(const char* cause) const;
 
   node_actor& host_;
@@ -99,8 +101,8 @@ class actor_scope {
   std::map<std::pair<time_point, std::uint64_t>, task> timers_;  ///< By due time and id.
   std::set<time_point> wake_ups_;  ///< The pending timers of the node's clock.
   std::uint64_t last_id_ = 0;
-  std::map<std::uint64_t, job_callback> jobs_;       ///< The running and the waiting jobs.
-  std::map<std::uint32_t, std::size_t> job_counts_;  ///< By user.
+  std::map<std::uint64_t, job_callback> jobs_;  ///< The running and the waiting jobs.
+  share_ledger job_counts_;
   std::shared_ptr<job_owner> job_owner_;
   std::vector<node_watcher> node_watchers_;
   std::map<std::uint64_t, running_monitor> monitors_;

@@ -113,8 +113,17 @@ principal take_caller(submit_options& options) {
 
 /// Lets an actor pass on its caller() even for a visitor. Outside an actor, an end user without a
 /// name is an error, because it more likely comes from a failed login.
-void omit_anonymous_caller(submit_options& options) {
-  if (options.on_behalf_of && options.on_behalf_of->is_anonymous()) options.on_behalf_of.reset();
+void accept_visitor(detail::call_request& request) {
+  auto& caller = request.options.on_behalf_of;
+  request.is_for_visitor = caller && caller->is_anonymous();
+  if (request.is_for_visitor) caller.reset();
+}
+
+/// Returns the share_id::end_user of `request`, which is 0 if the program acts on its own behalf.
+std::uint32_t end_user_of(const detail::call_request& request) {
+  if (request.is_for_visitor) return share_id::visitors;
+  const auto& caller = request.options.on_behalf_of;
+  return caller ? share_id::end_user_of(caller->name) : 0;
 }
 
 /// Returns against whom a crash in the receiver of a call counts: the call's end user, or else the
@@ -127,16 +136,19 @@ sender_id sender_of_call(const submit_options& options) {
   return current != nullptr ? current->work.subject.sender : sender_id::program;
 }
 
+/// No user can have this name.
+constexpr const char* program_user = "(program)";
+
 /// Combines the call's idempotency key with its caller, so that the keys of different callers do
 /// not collide. A public request gets the same key as over HTTP without a login, so that a retry
-/// may take either way. A private message gets a key that no client can produce. Otherwise a client
-/// could use the key first, and the message would be dropped as a duplicate.
+/// may take either way. A call that no client could make gets a key that no client can produce.
+/// Otherwise a client could fetch its reply, or use the key first and so have it dropped.
 void scope_idempotency_key(execute_request& call, const principal& caller, bool is_public) {
   auto& key = call.options.idempotency_key;
   if (key == 0) return;
-  // The empty name is that of an anonymous HTTP client. No user can have the name "(program)".
-  key = idempotency_key_of(is_public ? "" : "(program)", caller.name, std::to_string(key));
-  if (is_public) call.flow.user = request_source::user_of("");
+  // The empty name is that of an anonymous HTTP client.
+  key = idempotency_key_of(is_public ? "" : program_user, caller.name, std::to_string(key));
+  if (is_public) call.flow.holder.user = share_id::user_of("");
 }
 
 /// Posts `msg` to the node's actor `receiver`, which may still be starting.
@@ -182,11 +194,18 @@ void keep_until_outcome(const detail::port_calls::ticket& room, outcome_handler&
   handler = [room, inner = std::move(handler)](call_outcome&& result) { inner(std::move(result)); };
 }
 
+/// Returns true if the program calls `entity` with more rights than a visitor has.
+bool bypasses_allow(const detail::receiver_info& entity, std::uint32_t end_user) {
+  return entity.read_check && end_user == 0;
+}
+
 /// Wraps `request` in a message::Invoke. A request without a body reads the entity's state.
 std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& request,
                                                  const detail::receiver_info& entity,
-                                                 const principal& caller) {
+                                                 const principal& caller, std::uint32_t end_user) {
   entities::invoke_parts parts{.entity = entity.name, .key = request.to.key, .caller = &caller};
+  // The late reply belongs to the caller, who must then differ from the visitors.
+  if (bypasses_allow(entity, end_user)) parts.user = program_user;
   if (request.body) {
     parts.type = request.type_id;
     parts.body = request.body->getRoot<capnp::AnyPointer>().asReader();
@@ -240,7 +259,7 @@ actor_transport::actor_transport(node_actor& host, bool keeps_order)
 actor_transport::~actor_transport() = default;
 
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
-  omit_anonymous_caller(request.options);
+  accept_visitor(request);
   auto state = std::make_shared<detail::call_state>();
   // The callback continues the current request, so that a crash in it counts against that request.
   outcome_handler callback = continue_current_work(
@@ -318,10 +337,11 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
   const auto timeout = request.options.timeout;
   detail::check_timeout(timeout);
   const auto sender = sender_of_call(request.options);
+  const auto end_user = end_user_of(request);
 
   // A record-level request goes to the gateway of its service as it is.
   if (request.to.receiver_class == nullptr) {
-    if (request.options.on_behalf_of) throw rejected{detail::no_caller_text};
+    if (end_user != 0) throw rejected{detail::no_caller_text};
     check_service_name(host_.node(), request.to.key);
     execute_request call{type, request.body, std::move(callback), request.options, type};
     call.flow.sender = sender;
@@ -336,7 +356,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
     detail::check_actor_options(request.options);
     std::optional<principal> caller;
     if (request.options.on_behalf_of) caller = take_caller(request.options);
-    if (caller && to.info->is_caf_actor) throw rejected{detail::no_caller_text};
+    if (end_user != 0 && to.info->is_caf_actor) throw rejected{detail::no_caller_text};
     keep_until_outcome(room, callback);
     if (request.to.key.empty() && !to.info->is_singleton) request.to.key = detail::any_node;
     execute_request call{.type = type,
@@ -346,7 +366,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
                                      .timeout = timeout,
                                      .traceparent = std::move(request.options.traceparent)},
                          .counted_as = type,
-                         .flow = {.sender = sender},
+                         .flow = {.holder = {.end_user = end_user}, .sender = sender},
                          .node = std::move(request.to.key),
                          .order = order_,
                          .port = port_ ? port_->id : 0,
@@ -363,10 +383,13 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
   const auto* handler = to.info->find(type);
   const bool is_query = !request.body || (handler != nullptr && handler->is_read_only);
   request.options.read_only |= is_query;
-  execute_request call{capnp::typeId<message::Invoke>(), invoke_of(request, *to.info, caller),
-                       std::move(callback), request.options, entity_call_type(to.info->name, type)};
-  call.flow.sender = sender;
-  scope_idempotency_key(call, caller, handler != nullptr && handler->is_public);
+  execute_request call{capnp::typeId<message::Invoke>(),
+                       invoke_of(request, *to.info, caller, end_user), std::move(callback),
+                       request.options, entity_call_type(to.info->name, type)};
+  call.flow = {
+      .holder = {.end_user = end_user}, .sender = sender, .is_from_program = end_user == 0};
+  const bool is_public = handler != nullptr && handler->is_public;
+  scope_idempotency_key(call, caller, is_public && !bypasses_allow(*to.info, end_user));
   if (request.resume || (handler != nullptr && handler->has_responder))
     await_late_reply(host_, to.service->name(), call, request.resume.value_or(""), watches_);
   call.is_query = is_query;
@@ -376,7 +399,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
 }
 
 void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
-  omit_anonymous_caller(watch->read.options);
+  accept_visitor(watch->read);
   watch->notify = continue_current_work(host_.node(), std::move(watch->notify));
   subscribe(watch->read, std::make_shared<actor_subscription>(host_, watch, watches_));
 }
@@ -417,10 +440,13 @@ void actor_transport::subscribe(detail::call_request read,
                                 std::shared_ptr<subscription> watcher) try {
   const auto of = locate_receiver(host_.node(), read.to);
   watcher->sender = sender_of_call(read.options);
-  post_when_running(host_, watch_hub_key(),
-                    understudy::start_watch{of.service->name(),
-                                            invoke_of(read, *of.info, take_caller(read.options)),
-                                            std::move(watcher)});
+  const auto end_user = end_user_of(read);
+  watcher->end_user = end_user;
+  watcher->is_from_program = end_user == 0;
+  auto invoke = invoke_of(read, *of.info, take_caller(read.options), end_user);
+  post_when_running(
+      host_, watch_hub_key(),
+      understudy::start_watch{of.service->name(), std::move(invoke), std::move(watcher)});
 } catch (const rejected& e) {
   throw std::invalid_argument{e.what()};
 }

@@ -89,7 +89,7 @@ class connection_host final : public actor_host, private call_transport {
     // connections got ever higher numbers, it would never return to the old ones, so the id is
     // inverted.
     set_sender_key({socket_->id});
-    scope().default_user = static_cast<std::uint32_t>(~socket_->id);
+    scope().default_holder = {static_cast<std::uint32_t>(~socket_->id)};
     set_own_work(work_of_connection(receiver, *socket_));
     set_exception_handler([this](std::exception_ptr& thrown) {
       phase_ = phase::ended;

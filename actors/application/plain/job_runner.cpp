@@ -3,6 +3,7 @@
 #include "runtime/core/timer.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/findings/notices.hpp"
+#include "runtime/node/limits/share_ledger.hpp"
 
 #include <caf/actor_system.hpp>
 #include <kj/mutex.h>
@@ -66,9 +67,11 @@ class job_runner final : public node_actor {
   /// The permits of one plain actor, and the jobs that wait for them.
   struct job_pool {
     unsigned running = 0;
-    std::multimap<std::uint32_t, submit_job> waiting;  ///< By user, then in the order of arrival.
-    std::uint32_t last_user = 0;  ///< Of the last job that has started. A drop costs no turn.
-    time_point stopping_since;    ///< Of the last object that has left jobs behind.
+    /// By holder, then in the order of arrival.
+    std::map<std::pair<std::uint32_t, std::uint64_t>, submit_job> waiting;
+    std::uint64_t arrivals = 0;
+    share_turns turns;          ///< A drop costs no turn.
+    time_point stopping_since;  ///< Of the last object that has left jobs behind.
     std::map<std::uint64_t, ended_job> last_jobs;  ///< By the type of the job's request.
     time_point last_start;                         ///< When the youngest job has started.
     timer sweep_timer;
@@ -87,7 +90,7 @@ class job_runner final : public node_actor {
     auto& pool = pools_[job.actor];
     if (pool.running >= job.concurrency) {
       report_if_stuck(pool, job);
-      pool.waiting.emplace(job.user, job);
+      pool.waiting.emplace(std::pair{job.holder, ++pool.arrivals}, job);
       return schedule_sweep(pool);
     }
     // A free permit is not spent on a caller that has left.
@@ -147,9 +150,7 @@ class job_runner final : public node_actor {
   /// others.
   void start_waiting(job_pool& pool) {
     while (!pool.waiting.empty() && pool.running < pool.waiting.begin()->second.concurrency) {
-      auto next = pool.waiting.upper_bound(pool.last_user);  // Round robin.
-      if (next == pool.waiting.end()) next = pool.waiting.begin();
-      const auto job = std::move(pool.waiting.extract(next).mapped());
+      const auto job = std::move(pool.waiting.extract(pool.turns.next(pool.waiting)).mapped());
       if (may_wait(pool, job, now()))
         start(pool, job);
       else
@@ -165,7 +166,7 @@ class job_runner final : public node_actor {
       return drop(job);
     ++pool.running;
     pool.last_start = now();
-    pool.last_user = job.user;
+    pool.turns.pass_from(job.holder);
     running_.emplace(++start_count_, running_job{job.body, job.object.lock()});
 
     // The task runs in this actor once the job's thread has returned, and passes the permit on.

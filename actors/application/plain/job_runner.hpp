@@ -104,7 +104,8 @@ struct submit_job {
   task on_end;  ///< Runs in the owner when the job has returned, or could not start.
   std::shared_ptr<actor_request> request;  ///< The request that has started the job, or null.
   time_point submitted_at;
-  std::uint32_t user = 0;  ///< Waiting jobs take turns by user, also after their request has ended.
+  /// The share_id::number() by which waiting jobs take turns, also after their request has ended.
+  std::uint32_t holder = 0;
 };
 
 /// Frees the waiting jobs of the plain actor `actor` that have been told to stop.

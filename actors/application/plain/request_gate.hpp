@@ -22,6 +22,7 @@
 #include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/limits/share_ledger.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <map>
@@ -58,16 +59,20 @@ class request_gate final : public call_transport {
   void admit(const request_ptr& request) {
     if (awaited_.empty() && waiting_.empty()) return handle_(request);
     report_if_stuck();
-    const auto user = request->user();
+    const auto holder = request->holder();
     auto& memory =
-        memory_.try_emplace(user, &host_.node(), memory_use::waiting_requests).first->second;
+        memory_.try_emplace(holder.user, &host_.node(), memory_use::waiting_requests).first->second;
     // Each user may hold half of what the other users and the services leave.
-    if (memory.bytes() > memory.limit() / 2)
-      return shed(*request, " has too many waiting requests");
     const auto bytes = request->frame_bytes();
+    if (memory.bytes() > 0 && waiting_bytes_.room(holder, memory.limit() / 2) == 0)
+      return shed(*request, " has too many waiting requests");
     memory.add(bytes);
-    const std::shared_ptr<void> charge{nullptr, [&memory, bytes](void*) { memory.remove(bytes); }};
-    const std::pair place{user, ++last_number_};
+    waiting_bytes_.add(holder, bytes);
+    const std::shared_ptr<void> charge{nullptr, [this, &memory, holder, bytes](void*) {
+                                         memory.remove(bytes);
+                                         waiting_bytes_.remove(holder, bytes);
+                                       }};
+    const std::pair place{holder.number(), ++last_number_};
     const auto time_out = [this, place] {
       if (awaited_.empty() || !waiting_.contains(place)) return;
       report_if_stuck();
@@ -140,12 +145,11 @@ class request_gate final : public call_transport {
   /// Each request gets a task of its own, so that the host checks its lease in between.
   void release_next(duration last_handler) {
     if (!awaited_.empty() || waiting_.empty()) return;
-    const auto turn = waiting_.upper_bound({last_user_, UINT64_MAX});  // Round robin.
-    const auto next = waiting_.extract(turn == waiting_.end() ? waiting_.begin() : turn);
+    const auto next = waiting_.extract(turns_.next(waiting_));
     next.mapped().cancel_timeout();
     const auto& request = next.mapped().request;
     if (request->wait_limit(host_.now()) - host_.now() >= last_handler) {
-      last_user_ = request->user();
+      turns_.pass_from(next.key().first);
       handle_(request);
     } else {
       shed(*request, " could not reply in time");
@@ -159,8 +163,9 @@ class request_gate final : public call_transport {
   std::function<void(const request_ptr&)> handle_;
   std::map<std::uint64_t, obstacle> awaited_;
   std::map<std::uint32_t, memory_claim> memory_;  ///< By user. Outlives `waiting_`.
-  std::map<std::pair<std::uint32_t, std::uint64_t>, waiter> waiting_;  ///< By user and number.
-  std::uint32_t last_user_ = 0;
+  share_ledger waiting_bytes_;                    ///< Likewise outlives `waiting_`.
+  std::map<std::pair<std::uint32_t, std::uint64_t>, waiter> waiting_;  ///< By holder and number.
+  share_turns turns_;
   std::uint64_t last_number_ = 0;
   bool is_reported_stuck_ = false;
 };

@@ -23,6 +23,18 @@
 
 namespace understudy {
 
+namespace detail {
+
+/// @internal Returns for whom a test calls `T` with a `Request`, or nullopt for the program itself.
+///   Unless the test has `named` a caller, a public request comes from a visitor.
+template <class T, class Request>
+std::optional<principal> caller_in_test(const std::optional<principal>& named) {
+  if (!named && is_listed<Request>(typename T::requests{})) return principal{};
+  return named;
+}
+
+}  // namespace detail
+
 /// Runs one receiver of the class `T` in a test. The specialization for plain actors follows.
 ///
 /// This primary template runs an entity. Messages to the entity itself are delivered at once. Where
@@ -39,7 +51,8 @@ class alone {
   }
 
   /// Runs the handler for a `Request` from `requests` or `messages`, which `fill(Request::Builder)`
-  /// writes.
+  /// writes. Before as(), one of the `requests` comes from a visitor, and one of the `messages`
+  /// from the program.
   /// @returns the call, which is rejected if the handler has thrown. The call is complete unless
   ///   the request stays open, and then completes with the entity's reply.
   template <class Request, class Fill = detail::no_fill>
@@ -48,8 +61,9 @@ class alone {
                   "the entity does not list this request in `requests` or `messages`");
     capnp::MallocMessageBuilder body{64};
     detail::fill_root<Request>(body, fill);
-    return call_result<detail::reply_of<T, Request>>{harness_.call(
-        capnp::typeId<Request>(), body.getRoot<capnp::AnyPointer>().asReader(), caller_)};
+    return call_result<detail::reply_of<T, Request>>{
+        harness_.call(capnp::typeId<Request>(), body.getRoot<capnp::AnyPointer>().asReader(),
+                      detail::caller_in_test<T, Request>(caller_))};
   }
   /// Cancels `call` as its client would, if the request is still open.
   /// @returns false if the entity refuses.
@@ -60,7 +74,7 @@ class alone {
   /// Makes all further calls come from the caller `name` in `groups`, as in
   /// `as("ann").call<Bid>()`.
   alone& as(std::string name, std::vector<std::string> groups = {}) {
-    caller_ = {std::move(name), std::move(groups)};
+    caller_ = principal{std::move(name), std::move(groups)};
     return *this;
   }
   /// Advances the time by `length`, and fires each timer at exactly its due time.
@@ -99,7 +113,7 @@ class alone {
 
  private:
   detail::entity_harness harness_;
-  principal caller_;
+  std::optional<principal> caller_;
 };
 
 /// Runs one plain actor on a simulated node. If the actor fails, the running function throws
@@ -124,7 +138,8 @@ class alone<T, detail::receiver_kind::actor> {
   /// Ends the actor, which destroys its object as in a cluster.
   ~alone() { object_.reset(); }
 
-  /// Runs the handler for a `Request`, which `fill(Request::Builder)` writes.
+  /// Runs the handler for a `Request`, which `fill(Request::Builder)` writes. Before as(), one of
+  /// the `requests` comes from a visitor, and one of the `messages` from the program.
   /// @param fill see caller::call().
   /// @param options only `timeout` and `on_behalf_of` apply.
   /// @returns the call, which is complete unless the handler replies later, or a watch or read of
@@ -132,19 +147,20 @@ class alone<T, detail::receiver_kind::actor> {
   template <class Request, class Fill = detail::no_fill>
   call_result<detail::reply_of<T, Request>> call(Fill fill = {},
                                                  const submit_options& options = {}) {
-    return start<Request>(fill, options.timeout, {options.on_behalf_of.value_or(caller_)});
+    const auto& named = options.on_behalf_of ? options.on_behalf_of : caller_;
+    return start<Request>(fill, options.timeout, detail::caller_in_test<T, Request>(named), {});
   }
   /// Like call(), as an attempt of an entity's send. `id` must not be empty. It and
   /// `sequence_number` are the results of actor::send_id() and actor::sequence_number().
   template <class Request, class Fill = detail::no_fill>
   call_result<detail::reply_of<T, Request>> deliver(std::string id, Fill fill = {},
                                                     std::uint64_t sequence_number = 0) {
-    return start<Request>(fill, /*timeout=*/{}, {{}, std::move(id), sequence_number});
+    return start<Request>(fill, /*timeout=*/{}, std::nullopt, {{}, std::move(id), sequence_number});
   }
   /// Makes all further calls come from the caller `name` in `groups`, as in
   /// `as("ann").call<Compose>()`.
   alone& as(std::string name, std::vector<std::string> groups = {}) {
-    caller_ = {std::move(name), std::move(groups)};
+    caller_ = principal{std::move(name), std::move(groups)};
     return *this;
   }
   /// Passes `bytes` to the actor of a connection, in one piece if they are at most 512.
@@ -190,18 +206,19 @@ class alone<T, detail::receiver_kind::actor> {
  private:
   template <class Request, class Fill>
   call_result<detail::reply_of<T, Request>> start(Fill& fill, std::chrono::milliseconds timeout,
+                                                  const std::optional<principal>& caller,
                                                   const detail::request_origin& origin) {
     static_assert(detail::receives<T, Request>,
                   "the actor does not list this request in `requests`");
     auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
     detail::fill_root<Request>(*body, fill);
     return call_result<detail::reply_of<T, Request>>{
-        harness_.call(capnp::typeId<Request>(), body, timeout, origin)};
+        harness_.call(capnp::typeId<Request>(), body, timeout, caller, origin)};
   }
 
   std::shared_ptr<T> object_;
   detail::actor_harness harness_;
-  principal caller_;
+  std::optional<principal> caller_;
 };
 
 }  // namespace understudy

@@ -70,6 +70,9 @@ app_actor on_each_connection(std::string key, Args... args) {
   static_assert(
       std::is_same_v<typename T::requests, list<>> && std::is_same_v<typename T::messages, list<>>,
       "the actor of a connection receives no requests: let it watch an entity instead");
+  static_assert(!detail::has_allow<T, principal> || !detail::declares_allow<T>,
+                "the actor of a connection receives no requests, so allow() would never run: check "
+                "the client in on_bytes()");
   detail::check_constructor_arguments<Args...>();
   return {.name = key,
           .start = {},

@@ -243,8 +243,13 @@ class monitor_handle : call_result<no_reply> {
 /// member functions of this class throw std::logic_error in the constructor, in a job and on other
 /// threads. Coroutines, timers, calls, watches, monitors and jobs end with the actor, or have their
 /// results dropped. The object is destroyed once its running jobs have returned.
-/// docs/write/actors.md is the guide.
-class actor : public understudy::caller {
+///
+/// To restrict who may call, declare a public `bool allow(const principal&) const`. It runs before
+/// each request that comes from outside the program or `on_behalf_of` somebody, and false is a
+/// rejection with status 403. For the requests of one type, an overload
+/// `bool allow(const principal&, M::Reader) const` runs in its place. docs/write/actors.md is the
+/// guide.
+class actor : public understudy::caller, public detail::open_to_all {
  public:
   /// The request types that the actor handles. Clients outside the cluster can send these types
   /// too, over HTTP, with either placement.
@@ -294,7 +299,8 @@ class actor : public understudy::caller {
   /// Returns who has sent the request that this code serves: in its handler, also after a
   /// `co_await`, and in the callbacks of the calls, jobs and timers that the handler starts. The
   /// name is empty for a visitor, for the program itself, and outside any request. A call acts for
-  /// this caller only with the option `{.on_behalf_of = caller()}`.
+  /// this caller only with the option `{.on_behalf_of = caller()}`, where an empty name counts as a
+  /// visitor.
   /// @warning An awaitable of your own, such as a lock, may resume a coroutine inside another
   ///   request, whose caller then shows. Copy the result before such a `co_await`.
   principal caller() const;
@@ -320,7 +326,8 @@ class actor : public understudy::caller {
   ///   The token is stopped when the actor ends. If `job` throws `unavailable`, it counts as
   ///   rejected. Any other exception fails the actor.
   /// @returns the job's handle. The job is rejected if the actor already has `concurrency` +
-  ///   `queued_jobs_max` unfinished jobs and its user has an equal share of the queue, or if it
+  ///   `queued_jobs_max` unfinished jobs and its user has an equal share of the queue, if its end
+  ///   user has three quarters of what the user's other end users leave of that number, or if it
   ///   would come too late for the open request whose handler or callback starts it.
   template <class Job, class Closure = std::decay_t<Job>,
             class Value = decltype(detail::invoke_job(std::declval<Closure&>(), {}))>

@@ -105,7 +105,7 @@ void client_io::add(std::shared_ptr<understudy::accepted_socket> socket) {
   auto& state = client.protocol.client_session();
   // After a refusal, the client's first command gets the error.
   if (const auto* rights = state.login.user.empty() ? nullptr : server_.users->find(state.login))
-    if (auto acquired = shares_.acquire(rights->name, rights->role, sockets_.share_max()))
+    if (auto acquired = shares_.acquire({rights->name}, rights->role, sockets_.share_max()))
       state.share = std::move(*acquired);
   if (server_.users && !state.share) awaiting_login_.push_back(client.id);
   ++server_.clients;
@@ -119,7 +119,7 @@ void client_io::add(std::shared_ptr<understudy::accepted_socket> socket) {
 understudy::status client_io::claim_share(session& client, const understudy::login& login) {
   if (client.has_share_of(login.user)) return understudy::done{};
   auto acquired =
-      shares_.acquire(login.user, server_.users->find(login)->role, sockets_.share_max());
+      shares_.acquire({login.user}, server_.users->find(login)->role, sockets_.share_max());
   if (acquired) {
     client.share = std::move(*acquired);
     return understudy::done{};

@@ -32,7 +32,7 @@ understudy::submit_options submit_options_for(const session& client, bool read_o
 /// Returns a flow for each command, with a subflow for each connection.
 understudy::request_source flow_of(client_id id, const session& client,
                                    understudy::request_series command) {
-  return {.user = understudy::request_source::user_of(client.login.user),
+  return {.holder = {understudy::share_id::user_of(client.login.user)},
           .flow = static_cast<std::uint32_t>(command.value),
           .subflow = static_cast<std::uint16_t>(id),
           .caller = id,

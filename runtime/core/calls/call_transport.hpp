@@ -183,6 +183,8 @@ struct call_request {
   std::optional<std::string> resume = {};
   std::uint64_t type_id = 0;   ///< The id of `type`, or 0 without a `body`.
   std::uint64_t instance = 0;  ///< See execute_request::instance.
+  /// True if the call is made for a visitor, whom `options.on_behalf_of` does not name.
+  bool is_for_visitor = false;
 };
 
 /// Throws `rejected` unless `id` has the form of an open request's id.

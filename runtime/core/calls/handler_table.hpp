@@ -5,6 +5,7 @@
 
 #include <understudy/ref.hpp>
 
+#include "runtime/core/calls/access_check.hpp"
 #include "runtime/core/calls/invocation.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 
@@ -261,6 +262,7 @@ void add_handler(receiver_info& to, [[maybe_unused]] bool is_public,
     static_assert(shape::is_found,
                   "the class lists a message M, but has no public member function "
                   "void on(M::Reader) or void on(M::Reader, Reply::Builder)");
+    check_allow_overload<T, Message>();
     if constexpr (check_handler_shape<T, shape>())
       to.handlers.push_back({.request = capnp::Schema::from<Message>(),
                              .reply = capnp::Schema::from<typename shape::reply>(),
@@ -269,7 +271,8 @@ void add_handler(receiver_info& to, [[maybe_unused]] bool is_public,
                              .is_read_only = shape::is_const,
                              .has_responder = replies_later<T, Message>,
                              .is_coroutine = shape::is_coroutine,
-                             .on_cancelled = cancellation_handler<T, Message>(with_receiver)});
+                             .on_cancelled = cancellation_handler<T, Message>(with_receiver),
+                             .allow = access_check<T, Message>(with_receiver)});
   }
 }
 
@@ -339,6 +342,9 @@ constexpr void check_settings() {
   static_assert(
       !has_order || T::kind_of_receiver != receiver_kind::entity,
       "the messages from one entity to another always keep their order: remove `in_order`");
+  static_assert(T::kind_of_receiver != receiver_kind::effect || !has_allow<T, principal>,
+                "only the program's entities send to an effect: check the caller there, and "
+                "remove allow()");
 }
 
 /// Fails to compile if the `Args` from which a node constructs each new object include a view.

@@ -1,5 +1,7 @@
 #include "runtime/core/calls/receiver_info.hpp"
 
+#include <understudy/service.hpp>
+
 #include <cxxabi.h>
 
 #include <algorithm>
@@ -44,6 +46,10 @@ const handler_info* receiver_info::find_public(std::string_view request) const {
 const step_info* receiver_info::find_step(std::string_view stored_name) const {
   const auto found = std::ranges::find(steps, stored_name, &step_info::stored_name);
   return found == steps.end() ? nullptr : &*found;
+}
+
+void require_access(const handler_info& handler, invocation& run, const principal& caller) {
+  if (!handler.allow(run, caller)) throw forbidden{};
 }
 
 std::string class_name(std::string_view class_id) {

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@ class actor;
 template <class Value>
 class coroutine;
 struct ending;
+struct principal;
 }  // namespace understudy
 
 namespace understudy::detail {
@@ -42,6 +44,8 @@ struct handler_info {
   bool is_coroutine = false;
   /// Runs the entity's handler for the cancellation of such a request, or is null.
   std::function<void(invocation&)> on_cancelled = {};
+  /// Runs the class's allow() for such a request. Null if the class does not declare allow().
+  std::function<bool(invocation&, const principal&)> allow = {};
   /// The result of type(). Reading it from the schema would cost more than a small handler.
   std::uint64_t request_id = request.getProto().getId();
 
@@ -94,6 +98,8 @@ struct receiver_info {
   std::vector<handler_info> handlers = {};
   capnp::StructSchema state = {};  ///< The schema of an entity's state.
   bool public_state = false;
+  /// Set if an entity declares allow(): a `const` handler that only checks a read of the state.
+  std::optional<handler_info> read_check = {};
   bool tolerates_repeats = false;
   bool is_parallel = false;   ///< See entity::parallel.
   bool is_in_order = false;   ///< See effect::in_order.
@@ -124,6 +130,9 @@ struct receiver_info {
   /// Returns the step with `stored_name`, or null.
   const step_info* find_step(std::string_view stored_name) const;
 };
+
+/// Throws `forbidden` unless the allow() of `handler`, which must have one, admits `caller`.
+void require_access(const handler_info& handler, invocation& run, const principal& caller);
 
 /// Returns the readable name of the class with the mangled name `class_id`.
 std::string class_name(std::string_view class_id);

@@ -3,6 +3,8 @@
 #include "messages/text.hpp"
 #include "runtime/core/records/key_hash.hpp"
 
+#include <kj/exception.h>
+
 #include <algorithm>
 #include <arpa/inet.h>
 #include <mutex>

@@ -1,6 +1,7 @@
 #include "runtime/core/transport/message.hpp"
 
 #include "runtime/core/json/json.hpp"
+#include "runtime/core/transport/entity_path.hpp"
 
 #include <kj/compat/url.h>
 #include <kj/encoding.h>
@@ -114,6 +115,16 @@ bool is_for_operators(const http_request& request) {
 bool is_from_public(const http_request& request) {
   return request.is_from_program ||
          (request.port == http_port::application && request.client.user.empty());
+}
+
+share_holder share_holder_of(const http_request& request) {
+  if (is_from_public(request)) return {{}, request.end_user ? request.end_user->name : ""};
+
+  // The right to name a caller may be checked later, because an end user adds nothing to the
+  // share of its user.
+  const auto named = request.headers.find(caller_header);
+  if (named == request.headers.end()) return {request.client.user};
+  return {request.client.user, named->second};
 }
 
 http_response without_cluster_details(http_response response) {

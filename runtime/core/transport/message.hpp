@@ -3,6 +3,7 @@
 /// connections that close after one response.
 
 #include "runtime/core/calls/principal.hpp"
+#include "runtime/core/users/share_holder.hpp"
 #include "runtime/core/users/user_table.hpp"
 
 #include <cstddef>
@@ -50,7 +51,12 @@ struct http_request {
   http_port port = http_port::admin;  ///< Where the request has arrived. The server sets the port.
   /// The end user whom the program has identified, in app::authenticate or for serve().
   std::optional<principal> end_user = {};
+  /// False if the client has no rights without a login, whatever the setting `anonymous` says.
+  bool may_be_anonymous = true;
 };
+
+/// The header with which effect::http() marks its requests.
+inline constexpr const char* effect_header = "Understudy-Effect";
 
 struct http_response {
   int status = 200;
@@ -81,6 +87,8 @@ bool is_for_operators(const http_request& request);
 /// Returns true if the client must learn nothing about the cluster: it comes through the
 /// application's port or through serve(), and is none of the cluster's users.
 bool is_from_public(const http_request& request);
+/// Returns against whose share of each limited resource `request` counts.
+share_holder share_holder_of(const http_request& request);
 /// Replaces the text of a server error, which may name nodes and their addresses. Keeps `outcome`,
 /// `reason`, `code` and the application's own texts.
 http_response without_cluster_details(http_response response);

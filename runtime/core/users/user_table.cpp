@@ -20,7 +20,7 @@ namespace understudy {
 
 namespace {
 
-constexpr std::array<const char*, 4> user_role_names{"none", "read", "write", "operate"};
+constexpr std::array<const char*, 5> user_role_names{"none", "monitor", "read", "write", "operate"};
 constexpr std::string_view secret_hash_prefix = "sha256:";
 /// A shorter secret can only come from a hash that was written by hand, and is open to guessing.
 constexpr std::size_t secret_bytes_min = 32;
@@ -65,10 +65,13 @@ status validate_user(const user& entry) {
                    "the names default and anonymous are reserved; choose another name"};
 
   if (entry.role == user_role::none)
-    return failure{errc::invalid_input, "the role must be read, write or operate"};
-  if (entry.role == user_role::operate && !entry.prefixes.empty())
+    return failure{errc::invalid_input, "the role must be monitor, read, write or operate"};
+  const bool has_keys = entry.role == user_role::read || entry.role == user_role::write;
+  if (!has_keys && !entry.prefixes.empty())
     return failure{errc::invalid_input,
-                   "the role operate applies to the whole cluster; remove the prefixes"};
+                   fmt::format("the role {} applies to the whole cluster; remove the prefixes, as "
+                               "`users set --all-keys` does",
+                               name_of(entry.role))};
   if (!std::ranges::all_of(entry.prefixes, is_valid_prefix))
     return failure{errc::invalid_input,
                    "a prefix must have one or more printable ASCII characters, without spaces"};

@@ -23,7 +23,8 @@ struct key_set;
 /// What a user may do. Each role includes the roles before it.
 enum class user_role : unsigned char {
   none,     ///< Nothing. The role of anonymous clients that must log in.
-  read,     ///< Read records, the status and the metrics.
+  monitor,  ///< Read the status and the metrics.
+  read,     ///< Read records and the settings.
   write,    ///< Change records.
   operate,  ///< Change the cluster, for example its members and leaders.
 };

@@ -3,6 +3,7 @@
 #include <understudy/service.hpp>
 
 #include "runtime/core/printable.hpp"
+#include "runtime/core/transport/message.hpp"
 #include "runtime/ports/http_transport.hpp"
 
 #include <strings.h>
@@ -118,6 +119,8 @@ response client::send(request outgoing) const {
   // The key is the same in every attempt, so that the server can recognize a repetition.
   if (!has_header(outgoing, "Idempotency-Key"))
     outgoing.headers["Idempotency-Key"] = idempotency_key_;
+  // A client may have chosen the URL, which could name a node's own `admin` address.
+  if (!has_header(outgoing, effect_header)) outgoing.headers[effect_header] = "1";
   if (!outgoing.body.empty() && !has_header(outgoing, "Content-Type"))
     outgoing.headers["Content-Type"] = outgoing.content_type;
 

@@ -41,9 +41,10 @@ class request_headers {
 
 /// Returns the end user who has sent a request, or nullopt for a visitor.
 ///
-/// An end user may call, read and watch all entities and plain actors, whose handlers see the user
-/// as caller(), and decide what is allowed. A visitor has the rights of `anonymous`. The hook is
-/// not called for a probe, or for a request with the credentials of one of the cluster's users.
+/// An end user may call, read and watch the entities and plain actors whose allow() admits them. A
+/// visitor is an end user without a name, whom the role `anonymous` limits further. That role then
+/// applies only at `http`. An end user who has the name of one of the cluster's users is refused.
+/// The hook is not called for a probe, or for a request with the credentials of such a user.
 ///
 /// Several HTTP threads call the hook at the same time, and it must not block. It throws
 /// `forbidden` to refuse a request with status 403. Any other exception rejects the request too.

@@ -216,9 +216,9 @@ class update {
   /// last known state, or empty for a query. Unless has_ended() is true, the watch continues, and
   /// reports the current state when the contact returns.
   bool is_stale() const { return is_stale_; }
-  /// Returns true if the watch has ended because its query was rejected. No notification follows.
+  /// Returns true if a rejection has ended the watch. No notification follows.
   bool has_ended() const { return ending_ != nullptr; }
-  /// Returns true if the watch has ended because its query threw `forbidden`.
+  /// Returns true if the watch has ended because allow() refused, or its query threw `forbidden`.
   bool forbidden() const { return has_ended() && ending_->reason == message::Reason::FORBIDDEN; }
   /// Returns why the watch has ended, or an empty string.
   std::string error_message() const { return has_ended() ? ending_->text : std::string{}; }

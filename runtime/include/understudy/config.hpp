@@ -205,8 +205,8 @@ struct cluster_config {
   /// The path of the file with the users of a new cluster, or empty if clients need not log in. A
   /// relative path starts at the working directory.
   std::string users = {};
-  /// The role of clients that have not logged in: "none", "read", "write" or "operate". Empty if
-  /// the key is not set.
+  /// The role of clients that have not logged in: "none", "monitor", "read", "write" or "operate".
+  /// Empty if the key is not set.
   std::string anonymous = {};
   /// True if the nodes create the cluster without the command `init`, once all of them run with
   /// empty directories. In a file, the default is true only if all addresses are loopback.

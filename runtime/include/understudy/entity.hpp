@@ -169,8 +169,13 @@ class answer {
 /// A handler runs to completion on the node's event loop, and must neither block nor contact other
 /// systems (see `effect`). If the handler throws, nothing changes and nothing is sent. Throw
 /// `rejected` to refuse a request. Any other exception counts as a bug.
+///
+/// To restrict who may call, declare a public `bool allow(const principal&) const`, which can read
+/// the state. It runs before each request, read and event of a watch that comes from outside the
+/// program or `on_behalf_of` somebody, and false is a rejection with status 403. For the requests
+/// of one type, an overload `bool allow(const principal&, M::Reader) const` runs in its place.
 template <class State>
-class entity {
+class entity : public detail::open_to_all {
   static_assert(detail::is_schema_struct<State>,
                 "entity<State> takes a struct of a Cap'n Proto schema, without ::Reader");
 
@@ -205,7 +210,8 @@ class entity {
   std::int64_t now_ms() const { return run_->now_ms; }
 
   /// Returns the authenticated user who has sent the request, or the end user for whom that user
-  /// acts. The name is empty for an anonymous client, and in the handler of a message or a timer.
+  /// acts. The name is empty for a visitor, for the program's own calls, and in the handler of a
+  /// message or a timer.
   principal caller() const { return run_->actions->caller(); }
   /// Writes `text`, cut to 1 KiB, to the node's log with the entity's type and key, and with the
   /// trace id if the handler is traced. The line appears at most once, after the commit.
@@ -472,11 +478,18 @@ receiver_info describe_entity(std::string name) {
   static_assert(
       !has_unlisted_answer,
       "the class has a handler on(answer<M>), but does not list that answer<M> in `messages`");
-  auto info = describe_receiver<T>(std::move(name), [](invocation& run, const auto& f) {
+  const auto with_receiver = [](invocation& run, const auto& f) {
     T receiver;
     receiver_access::attach<entity<state>>(receiver, run);
     f(receiver);
-  });
+  };
+  auto info = describe_receiver<T>(std::move(name), with_receiver);
+  if constexpr (declares_allow<T>)
+    info.read_check = {.request = capnp::Schema::from<no_reply>(),
+                       .reply = capnp::Schema::from<no_reply>(),
+                       .run = [](invocation&) {},
+                       .is_read_only = true,
+                       .allow = access_check<T, void>(with_receiver)};
   info.state = capnp::Schema::from<state>();
   info.public_state = T::public_state;
   info.tolerates_repeats = T::tolerates_repeats;

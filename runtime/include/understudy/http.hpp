@@ -81,7 +81,8 @@ class client {
   client(std::shared_ptr<http_transport> transport, std::string idempotency_key,
          std::stop_token stop, std::int64_t now_ms = 0);
 
-  /// Sends `outgoing` with the effect's id as `Idempotency-Key`, and waits for the response.
+  /// Sends `outgoing` with the effect's id as `Idempotency-Key`, and waits for the response. The
+  /// header `Understudy-Effect` makes a node's address `admin` demand a login for the request.
   /// @returns any response whose status is not 408, 429 or 5xx.
   /// @throws std::runtime_error for those statuses, a network error, a timeout, a response that is
   ///   too large, and a stop request. The service may have executed the request nevertheless.

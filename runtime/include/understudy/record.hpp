@@ -99,6 +99,8 @@ class record_view {
   virtual partition_id partition() const { return {}; }
   /// @internal Returns the encoded trace context of the request, or no bytes if it is not traced.
   virtual std::string_view trace() const { return {}; }
+  /// @internal Returns true if the program has sent the request on its own behalf.
+  virtual bool is_from_program() const { return false; }
 };
 
 /// @internal The base class of each replication pattern's record_view. Holds the request's time,

@@ -1,6 +1,6 @@
 #pragma once
 /// Implements the random number interface with a generator that is seeded from std::random_device.
-/// Thread-safe. Not cryptographically secure.
+/// Secrets come from OpenSSL. Thread-safe.
 
 #include "runtime/ports/random.hpp"
 
@@ -13,6 +13,7 @@ class live_random final : public random_source {
  public:
   live_random();
   std::uint64_t next() override;
+  std::uint64_t secret() override;
 
  private:
   std::mutex mutex_;

@@ -157,7 +157,7 @@ finding memory_full(const node_names& nodes, const message_backlog& backlog) {
   if (!backlog.type.empty() && !backlog.receiver.empty())
     next_step = fmt::format(
         "{0} messages {1} are waiting for {2}: if they are a runaway chain, run `pending park {2} "
-        "{1} --discard`; otherwise ",
+        "{1} --all-keys --discard`; otherwise ",
         backlog.count, backlog.type, backlog.receiver);
   next_step += "delete records, raise memory_max, or add nodes";
   return {finding_code::memory_full,
@@ -275,7 +275,7 @@ finding handler_missing(const std::string& receiver, const std::string& type) {
   const auto reason =
       fmt::format("no reporting node has a handler for the pending work {} {}", receiver, type);
   const auto next_step =
-      fmt::format("restore the handler, or run `pending park {} {}`", receiver, type);
+      fmt::format("restore the handler, or run `pending park {} {} --all-keys`", receiver, type);
   return {finding_code::handler_missing, {}, reason, next_step};
 }
 

@@ -13,16 +13,24 @@ std::size_t user_connections_max(const memory_account& account, std::size_t byte
   return account.guaranteed() / bytes_each;
 }
 
-result<user_shares::ticket> user_shares::acquire(const std::string& name, user_role role,
+result<user_shares::ticket> user_shares::acquire(const share_holder& holder, user_role role,
                                                  std::size_t share_max) {
-  const auto found = counts_.find(name);
-  const auto own = found == counts_.end() ? 0 : found->second;
+  const auto count_in = [](const auto& counts, const std::string& key) -> std::size_t {
+    const auto found = counts.find(key);
+    return found == counts.end() ? 0 : found->second;
+  };
+  const auto name = holder.name();
+  const share_usage held{count_in(counts_, name), count_in(user_counts_, holder.user)};
 
   // The share is three quarters of what the other users leave. A sixteenth of the capacity is
   // reserved for operators: it is rounded up, except that a capacity of 1 has no reserve.
   const auto reserved = role == user_role::operate ? 0 : (capacity_ + 14) / 16;
-  const auto left = capacity_ - std::min(capacity_, reserved + total_ - own);
-  if (const auto share = std::min(left - left / 4, share_max); own >= share)
+  const auto left = capacity_ - std::min(capacity_, reserved + total_ - held.of_user);
+  // The program's end users are most of a site's clients, so together they may take more.
+  const bool is_public = holder.user.empty() && holder.end_user;
+  const auto user_share = left - left / (is_public ? 16 : 4);
+  const auto room = room_in_share(user_share, held, holder.end_user.has_value());
+  if (const auto share = std::min(held.own + room, share_max); held.own >= share)
     return failure{
         errc::overloaded,
         fmt::format("the share of user {} is {} of this node's {} {}{}; close some of them",
@@ -30,13 +38,17 @@ result<user_shares::ticket> user_shares::acquire(const std::string& name, user_r
                     share == share_max ? " while memory is scarce (memory_max)" : "")};
 
   // The ticket owns nothing. It points to the name in the map, and its deleter frees the slot.
-  const auto counted = counts_.try_emplace(name, 0).first;
-  ++counted->second;
+  const auto own = counts_.try_emplace(name, 0).first;
+  const auto of_user = user_counts_.try_emplace(holder.user, 0).first;
+  ++own->second;
+  ++of_user->second;
   ++total_;
-  return ticket{&counted->first, [this, counted](const std::string*) {
+  return ticket{&own->first, [this, own, of_user](const std::string*) {
                   --total_;
-                  --counted->second;
-                  if (counted->second == 0) counts_.erase(counted);
+                  --own->second;
+                  --of_user->second;
+                  if (own->second == 0) counts_.erase(own);
+                  if (of_user->second == 0) user_counts_.erase(of_user);
                 }};
 }
 

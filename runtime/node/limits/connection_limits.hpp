@@ -3,6 +3,7 @@
 /// share of a port, and the choice of the connections to close. The module performs no I/O.
 /// descriptor_budget.hpp divides the file descriptors.
 
+#include "runtime/core/users/share_holder.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 
@@ -36,10 +37,11 @@ std::size_t user_connections_max(const memory_account& account, std::size_t byte
 /// A user may hold three quarters of the slots that the other users leave (the dynamic threshold of
 /// Choudhury and Hahne, 1998). One busy application can therefore use most of a port, and the next
 /// user still finds room. A sixteenth of the slots is reserved for the role `operate`, so that even
-/// many users together cannot lock out an operator. Not thread-safe.
+/// many users together cannot lock out an operator. A user's end users divide its share
+/// (share_holder.hpp). Not thread-safe.
 class user_shares {
  public:
-  /// Points to the user's name, and occupies one slot until the last copy is destroyed. A ticket
+  /// Points to the holder's name, and occupies one slot until the last copy is destroyed. A ticket
   /// must not outlive its user_shares.
   using ticket = std::shared_ptr<const std::string>;
 
@@ -49,20 +51,21 @@ class user_shares {
   user_shares(const user_shares&) = delete;
   user_shares& operator=(const user_shares&) = delete;
 
-  /// Takes a slot for the user `name`, which is empty for anonymous clients. If the user's share is
-  /// used up, fails with a text for the client that needs no JSON escapes. `share_max` is the
-  /// result of user_connections_max().
-  result<ticket> acquire(const std::string& name, user_role role, std::size_t share_max = SIZE_MAX);
+  /// Takes a slot for `holder`, whose user has `role`. If the holder's share is used up, fails with
+  /// a text for the client. `share_max` is the result of user_connections_max().
+  result<ticket> acquire(const share_holder& holder, user_role role,
+                         std::size_t share_max = SIZE_MAX);
   /// Returns the number of occupied slots.
   std::size_t size() const { return total_; }
-  /// Returns true if the user `name` occupies a slot.
+  /// Returns true if the holder with the share_holder::name() `name` occupies a slot.
   bool contains(const std::string& name) const { return counts_.contains(name); }
 
  private:
   std::size_t capacity_;
   std::string unit_;
   std::size_t total_ = 0;
-  std::map<std::string, std::size_t> counts_;  ///< By user. No count is 0.
+  std::map<std::string, std::size_t> counts_;       ///< By the holder's name. No count is 0.
+  std::map<std::string, std::size_t> user_counts_;  ///< By user, with its end users. Likewise.
 };
 
 /// The memory of one connection.

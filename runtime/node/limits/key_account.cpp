@@ -14,12 +14,23 @@ void add_key_usage(key_usage_map& users, std::uint32_t user, const key_usage& pa
   if (total.bytes == 0) users.erase(user);
 }
 
+key_usage find_key_usage(const key_usage_map& in, std::uint32_t number) {
+  const auto found = in.find(number);
+  return found == in.end() ? key_usage{} : found->second;
+}
+
 }  // namespace
 
-key_usage key_account::usage_of(std::uint32_t user) const {
+held_keys key_account::usage_of(share_id holder) const {
   const std::lock_guard lock{mutex_};
-  const auto found = users_.find(user);
-  return found == users_.end() ? key_usage{} : found->second;
+  held_keys held{find_key_usage(users_, share_id::first_number_of(holder.user))};
+  if (holder.end_user != 0) held.of_end_user = find_key_usage(holders_, holder.number());
+  return held;
+}
+
+void key_account::change(std::uint32_t holder, const key_usage& part, int sign) {
+  add_key_usage(holders_, holder, part, sign);
+  add_key_usage(users_, share_id::first_number_of(holder), part, sign);
 }
 
 std::uint32_t key_account::largest_user() const {
@@ -51,29 +62,29 @@ void key_claim::charge_to(const std::shared_ptr<memory_account>& account) {
   memory_.emplace(account, memory_use::idempotency_keys).set(bytes_);
   const std::lock_guard lock{node_keys().mutex_};
   node_keys().claims_.push_back(this);
-  for (const auto& [user, usage] : users_) add_key_usage(node_keys().users_, user, usage, +1);
+  for (const auto& [holder, usage] : holders_) node_keys().change(holder, usage, +1);
 }
 
 void key_claim::clear() {
   if (memory_) {
     memory_->set(0);
     const std::lock_guard lock{node_keys().mutex_};
-    for (const auto& [user, usage] : users_) add_key_usage(node_keys().users_, user, usage, -1);
+    for (const auto& [holder, usage] : holders_) node_keys().change(holder, usage, -1);
   }
-  users_.clear();
+  holders_.clear();
   bytes_ = 0;
 }
 
-void key_claim::change(std::uint32_t user, std::size_t bytes, int sign) {
+void key_claim::change(std::uint32_t holder, std::size_t bytes, int sign) {
   const key_usage key{static_cast<std::int64_t>(bytes),
                       static_cast<std::int64_t>(std::min(bytes, small_key_bytes_max))};
-  add_key_usage(users_, user, key, sign);
+  add_key_usage(holders_, holder, key, sign);
   bytes_ += sign * key.bytes;
   // Until charge_to(), only the claim itself counts its keys.
   if (!memory_) return;
   memory_->set(bytes_);
   const std::lock_guard lock{node_keys().mutex_};
-  add_key_usage(node_keys().users_, user, key, sign);
+  node_keys().change(holder, key, sign);
 }
 
 }  // namespace understudy

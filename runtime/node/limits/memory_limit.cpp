@@ -73,16 +73,21 @@ std::uint64_t usable_key_bytes(const memory_report& node, bool is_delete) {
   return std::min(node.key_share - node.key_share / 16, half);
 }
 
-bool has_room_for_key(std::uint64_t held, std::uint64_t usable, const key_usage& owned,
+bool has_room_for_key(std::uint64_t held, std::uint64_t usable, const held_keys& owned,
                       key_kind kind) {
   if (held >= usable) return false;
-  const auto free = usable - held;
+  const auto counted = [&](const key_usage& keys) {
+    const auto bytes = kind == key_kind::temporary ? keys.bytes_without_large_replies : keys.bytes;
+    return std::min(static_cast<std::uint64_t>(bytes), held);
+  };
+  const auto of_user = counted(owned.of_user);
+  const share_usage usage{counted(owned.of_end_user.value_or(owned.of_user)), of_user};
 
   // The user may hold four times what is free, but only as much as is free for an optional reply.
-  const auto counted =
-      kind == key_kind::temporary ? owned.bytes_without_large_replies : owned.bytes;
-  const auto own = std::min(static_cast<std::uint64_t>(counted), held);
-  return (kind == key_kind::optional_reply ? own : own / 4) < free;
+  const auto left_by_others = usable - held + of_user;
+  const auto user_share =
+      kind == key_kind::optional_reply ? left_by_others / 2 : left_by_others - left_by_others / 5;
+  return room_in_share(user_share, usage, owned.of_end_user.has_value()) > 0;
 }
 
 }  // namespace rules
@@ -154,12 +159,13 @@ std::optional<std::string> memory_limit::find_shortage(const memory_request& wri
 /// down or stalled.
 std::optional<std::string> memory_limit::find_full_key_share(const key_request& key) const {
   if (!is_limited()) return std::nullopt;
-  const auto owned_here = account_->keys().usage_of(key.user);
+  const auto owned_here = account_->keys().usage_of(key.holder);
   const auto has_room = [&](std::uint64_t held, const memory_report& node) {
     auto owned = owned_here;
     // The user may have flooded a peer through partitions that this node does not store.
-    if (node.largest_key_user == key.user)
-      owned.bytes = std::max(owned.bytes, signed_bytes(node.largest_user_keys));
+    const auto largest = share_id::first_number_of(node.largest_key_user);
+    if (largest == share_id::first_number_of(key.holder.user))
+      owned.of_user.bytes = std::max(owned.of_user.bytes, signed_bytes(node.largest_user_keys));
     return rules::has_room_for_key(held, rules::usable_key_bytes(node, key.is_delete), owned,
                                    key.kind);
   };
@@ -220,7 +226,7 @@ memory_report memory_limit::report_for_peers(std::int64_t now_ms) const {
   own.keys -= std::min<std::uint64_t>(own.keys, keys.stalled_bytes(now_ms));
   own.largest_key_user = keys.largest_user();
   own.largest_user_keys =
-      std::min<std::uint64_t>(own.keys, keys.usage_of(own.largest_key_user).bytes);
+      std::min<std::uint64_t>(own.keys, keys.usage_of({own.largest_key_user}).of_user.bytes);
   return own;
 }
 
@@ -279,7 +285,7 @@ void memory_limit::track_replies(const std::vector<frame>& replies) {
   }
 }
 
-std::size_t memory_limit::reply_room(std::uint32_t user, std::size_t batch_bytes) {
+std::size_t memory_limit::reply_room(share_id holder, std::size_t batch_bytes) {
   if (!is_limited()) return SIZE_MAX;
   const auto bytes_max = reply_memory_.limit();
   const auto bound = reply_memory_.bound();
@@ -295,11 +301,11 @@ std::size_t memory_limit::reply_room(std::uint32_t user, std::size_t batch_bytes
   // reply always fits.
   const auto left = bytes_max - std::min(bytes_max, held);
   const auto always_allowed = held < bytes_max + bound ? small_reply_bytes : tiny_reply_bytes;
-  return std::max({left, reply_reserve_.room(user, bytes_max), always_allowed});
+  return std::max({left, reply_reserve_.room(holder, bytes_max), always_allowed});
 }
 
-void memory_limit::use_reply_reserve(std::uint32_t user, std::size_t bytes) {
-  if (bytes > small_reply_bytes) reply_reserve_.add(user, bytes, next_reply_ticket_);
+void memory_limit::use_reply_reserve(share_id holder, std::size_t bytes) {
+  if (bytes > small_reply_bytes) reply_reserve_.add(holder, bytes, next_reply_ticket_);
 }
 
 /// Stops counting the tracked replies that have reached their receiver.

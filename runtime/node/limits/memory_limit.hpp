@@ -63,7 +63,7 @@ enum class key_kind {
 
 /// A new idempotency key for which the caller asks for memory.
 struct key_request {
-  std::uint32_t user = 0;             ///< See message::Request::user.
+  share_id holder = {};
   key_kind kind = key_kind::lasting;  ///< Selects the threshold; see rules::has_room_for_key().
   bool is_delete = false;             ///< See rules::usable_key_bytes().
   std::function<bool(node_id)> is_replica;  ///< See memory_request::is_replica.
@@ -76,14 +76,14 @@ namespace rules {
 /// it would stop the writes without a key.
 std::uint64_t usable_key_bytes(const memory_report& node, bool is_delete);
 
-/// Returns true if keys that take `held` of `usable` bytes leave room for a further key of a user
-/// who holds `owned`.
+/// Returns true if keys that take `held` of `usable` bytes leave room for a further key of a holder
+/// who has `owned`.
 ///
 /// A dynamic threshold (Choudhury and Hahne 1998): a user may hold four times as much as is free.
 /// A flood thus stops at four fifths, and leaves the rest to smaller users. The caller has not
 /// asked for a temporary key, so large replies never count against one, and its own large reply is
-/// kept only while the user holds less than is free.
-bool has_room_for_key(std::uint64_t held, std::uint64_t usable, const key_usage& owned,
+/// kept only while the user holds less than is free. An end user gets a part of the user's share.
+bool has_room_for_key(std::uint64_t held, std::uint64_t usable, const held_keys& owned,
                       key_kind kind);
 
 }  // namespace rules
@@ -159,13 +159,13 @@ class memory_limit {
 
   /// Counts the large frames among `replies` until their receiver or the link has released them.
   void track_replies(const std::vector<frame>& replies);
-  /// Returns the size of the largest reply that a handler may build for `user` now. `batch_bytes`
+  /// Returns the size of the largest reply that a handler may build for `holder` now. `batch_bytes`
   /// is the size of the replies that are not tracked yet. Once all replies have reached their
-  /// limit in the account, the result is the user's room in a reserve.
-  std::size_t reply_room(std::uint32_t user, std::size_t batch_bytes);
+  /// limit in the account, the result is the holder's room in a reserve.
+  std::size_t reply_room(share_id holder, std::size_t batch_bytes);
   /// Counts a reply against the reserve, until the frames of the next track_replies() are released.
   /// Call if reply_room() was less than SIZE_MAX.
-  void use_reply_reserve(std::uint32_t user, std::size_t bytes);
+  void use_reply_reserve(share_id holder, std::size_t bytes);
 
  private:
   struct peer_memory {

@@ -83,7 +83,7 @@ void socket_server::accept(std::unique_ptr<byte_stream> stream) {
   user_shares::ticket share;
   if (!rules.make_room) {
     auto acquired =
-        host_shares_.acquire(client_address_of(stream->peer), user_role::operate, share_max());
+        host_shares_.acquire({client_address_of(stream->peer)}, user_role::operate, share_max());
     if (!acquired) {
       refuse(*stream);
       return;

@@ -105,14 +105,14 @@ TEST(MemoryAccount, KeepsThePoolOfAFullNodeBesideEarlierKeys) {
 }
 
 TEST(MemoryAccount, AdmitsTheKeysOfSmallOwnersAndOfDeletesLongest) {
-  EXPECT_TRUE(rules::has_room_for_key(790, 1000, {64'000}, key_kind::lasting));
-  EXPECT_FALSE(rules::has_room_for_key(810, 1000, {810}, key_kind::lasting));
-  EXPECT_TRUE(rules::has_room_for_key(990, 1000, {10}, key_kind::lasting));
+  EXPECT_TRUE(rules::has_room_for_key(790, 1000, {{64'000}}, key_kind::lasting));
+  EXPECT_FALSE(rules::has_room_for_key(810, 1000, {{810}}, key_kind::lasting));
+  EXPECT_TRUE(rules::has_room_for_key(990, 1000, {{10}}, key_kind::lasting));
   EXPECT_FALSE(rules::has_room_for_key(1000, 1000, {}, key_kind::lasting));
-  EXPECT_TRUE(rules::has_room_for_key(810, 1000, {810, 10}, key_kind::temporary));
-  EXPECT_FALSE(rules::has_room_for_key(810, 1000, {810, 810}, key_kind::temporary));
-  EXPECT_TRUE(rules::has_room_for_key(490, 1000, {490}, key_kind::optional_reply));
-  EXPECT_FALSE(rules::has_room_for_key(510, 1000, {510}, key_kind::optional_reply));
+  EXPECT_TRUE(rules::has_room_for_key(810, 1000, {{810, 10}}, key_kind::temporary));
+  EXPECT_FALSE(rules::has_room_for_key(810, 1000, {{810, 810}}, key_kind::temporary));
+  EXPECT_TRUE(rules::has_room_for_key(490, 1000, {{490}}, key_kind::optional_reply));
+  EXPECT_FALSE(rules::has_room_for_key(510, 1000, {{510}}, key_kind::optional_reply));
   memory_report node{
       .limit = 128u << 20, .room = 60 << 20, .keys = 8u << 20, .key_share = 32u << 20};
   EXPECT_EQ(rules::usable_key_bytes(node, false), 30u << 20);

@@ -96,10 +96,10 @@ class Scenario:
         self.call("source", "stuck", "Mail", {"behavior": "bug"})
         self.press("#verdict a[data-key=stuck]", ENTER)
         self.shows("#state", '"attempts":')
-        assert self.send("operate", "/api/v1/pending/kv/mailer/park", {})[0] == 200
+        assert self.send("operate", "/api/v1/pending/kv/mailer/park?all_types=true&all_keys=true", {})[0] == 200
         assert self.send("read", "/api/v1/entities/kv/source?key=stuck")[0] == 403
         wait_for("a healthy cluster", lambda: not self.exists("#verdict a"))
-        assert self.send("operate", "/api/v1/pending/kv/mailer/unpark", {})[0] == 200
+        assert self.send("operate", "/api/v1/pending/kv/mailer/unpark?all_types=true&all_keys=true", {})[0] == 200
 
     def check_actions(self):
         self.call("sink", HOSTILE, "Repair", {})

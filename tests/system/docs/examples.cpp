@@ -103,7 +103,6 @@ struct author : us::entity<Cart> {
   using requests = us::list<Publish>;
 
   void on(Publish::Reader post) {
-    if (!caller().is_in("editors")) throw us::forbidden{"only editors may publish"};
     send_each<Publish, inbox>(rows<Follower>()).setText(post.getText());
     send<Prompt>(us::ref<model>{}, {.name = "think", .attempts = 3, .within = 2min});
     cancel<Prompt>("think");

@@ -122,11 +122,11 @@ def export_under_faults(cluster, database):
 def replay_parked_sends(cluster, database):
     """The ids of dead letters are hashes, and the table would ignore each send that a newer one has overtaken."""
     statuses = [str(number) for number in range(10)]
-    cluster.run("pending", "park", "order-table", "--key", "parked", "--config", cluster.config, check=True)
+    cluster.run("pending", "park", "order-table", "--all-types", "--key", "parked", "--config", cluster.config, check=True)
     for status in statuses:
         assert cluster.request("a", "POST", "/api/v1/services/shop/order/parked/SetStatus", {"status": status})[0] == 200
     wait_for("the dead letters", lambda: cluster.request("a", "GET", "/api/v1/dead-letters/shop")[1]["total"] == len(statuses))
-    cluster.run("pending", "unpark", "order-table", "--key", "parked", "--config", cluster.config, check=True)
+    cluster.run("pending", "unpark", "order-table", "--all-types", "--key", "parked", "--config", cluster.config, check=True)
     cluster.run("dead-letters", "replay", "--all", "--config", cluster.config, check=True)
     written = lambda: [status for status, in database.query("SELECT status FROM writes WHERE key = 'parked' ORDER BY position")]
     wait_for("the last change", lambda: statuses[-1] in written())

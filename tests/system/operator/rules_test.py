@@ -71,7 +71,7 @@ class Rules(unittest.TestCase):
 
     def test_the_advice_for_a_rule_can_be_pasted(self):
         for key in ("x$(echo y)", "k Restock", "--", "it's\\n", "a\n'\\"):
-            self.command("pending", "park", "product", "--key=" + key, "--discard")
+            self.command("pending", "park", "product", "--all-types", "--key=" + key, "--discard")
             self.assertIn("drops", self.command("entities", "send", "product", "Restock", "--key=" + key, code=1))
             advice = self.cluster.wait_until("the advice", lambda: re.search("run `(pending unpark .*)` once", self.command("status")))[1]
             self.command(*subprocess.check_output(["bash", "-c", "printf '%s\\0' " + advice], text=True).split("\0")[:-1])
@@ -97,7 +97,7 @@ class Rules(unittest.TestCase):
                                       {"Prefer": "wait=100"}, secret=secret)
                 self.cluster.wait_until("the approval", lambda: "Timeout" in self.command("entities", "inspect", "order", name))
                 self.command("users", *change, name)
-                self.command("call", "order", name, "Decide", '{"approve":true}')
+                self.command("entities", "send", "order", "Decide", '{"approve":true}', "--key", name)
                 self.assertEqual(waiting.result()[1]["outcome"], outcome)
 
     def test_set_prints_the_old_and_the_new_rights(self):
@@ -132,7 +132,7 @@ class Rules(unittest.TestCase):
         self.command("dead-letters", "--cursor", "typo", code=2)
         for host in ("ann.user.test", "example.com:80"):
             self.command("certs", "node", "a", "--host", host, code=2)
-        self.expect(404, "typo", "POST", "pending/orders/typo/park")
+        self.expect(404, "typo", "POST", "pending/orders/typo/park?all_types=true&all_keys=true")
         for path in ("settings", "settings/check"):
             for table in ("[typo]\nkey = 1", "[service.typo]", "[singleton.typo]"):
                 self.expect(409, "typo", "POST", path, self.edited("settings", lambda text: f"{text}\n{table}\n"))

@@ -95,9 +95,9 @@ def test_runaway_chain(cluster):
     backlog = lambda: sum(each["count"] for each in json.loads(command(cluster, "pending", "--json"))["types"])
     wait_for("a backlog", lambda: backlog() > 5000)
     shows(cluster, "status", "breeder", "Item")
-    shows(cluster, "pending park breeder Item --discard", "parked until")
+    shows(cluster, "pending park breeder Item --all-keys --discard", "parked until")
     wait_for("the backlog to disappear", lambda: backlog() == 0)
-    shows(cluster, "pending unpark breeder Item", "unparked")
+    shows(cluster, "pending unpark breeder Item --all-keys", "unparked")
 
 
 def test_large_event(cluster):
@@ -128,7 +128,7 @@ def test_removed_type(cluster):
     release(cluster, "UNDERSTUDY_TEST_NO_BREEDER")
     shows(cluster, "status", "no reporting node has a handler for the pending work breeder @0x")
     call(cluster, "flows/shelf/s/Change", {"operations": [{"kind": "fanOut", "value": 2}]}, "behind the unknown message")
-    shows(cluster, "pending park breeder", "parked until")
+    shows(cluster, "pending park breeder --all-types --all-keys", "parked until")
     shows(cluster, "pending", "no work is pending")
     shows(cluster, "dead-letters", "breeder[0]")
     wait_for("the other messages", lambda: call(cluster, "flows/follower/r999")[1]["value"] == 3)

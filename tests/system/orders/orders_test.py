@@ -37,6 +37,8 @@ def check(actual, expected, what):
 def call(cluster, path, body=None, key=None, wait_s=2):
     """Repeats a request at changing nodes until its outcome is known. Returns the status and the JSON."""
     headers = {"Prefer": f"wait={wait_s}"} | ({} if body is None else {"Idempotency-Key": key or path})
+    if path.endswith("/Decide"):
+        headers |= {"Understudy-Caller": "mia", "Understudy-Groups": "managers"}
 
     def attempt():
         status, reply = cluster.request(next(turns), "GET" if body is None else "POST", "/api/v1/services/" + path, body, headers)

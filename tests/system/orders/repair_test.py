@@ -22,6 +22,8 @@ SETTINGS = 'profile = "lan"\n[service.{}]\nreplication = "leader-follower"\npart
 def send(cluster, method, path, body=None, waits=True):
     """Repeats a request until its outcome is known, and with `waits` until the request is no longer open."""
     headers = {"Prefer": f"wait={5 * waits}"} | ({"Idempotency-Key": path} if method == "POST" else {})
+    if path.endswith("/Decide"):
+        headers |= {"Understudy-Caller": "mia", "Understudy-Groups": "managers"}
 
     def attempt():
         status, reply = cluster.request("a", method, "/api/v1/" + path, body, headers)

@@ -82,7 +82,7 @@ def follow_order(cluster):
     wait_for("the first spans", lambda: {"order.Place", "? > order step reserve > product.Reserve"} <= tree())
     wait_for("the open request in the dashboard", lambda: (shown := requests_of_place(cluster)).get("open") == 1 and shown["percent"] < 100)
     cluster.kill(wait_for("a leader", lambda: cluster.overview("c")["services"][0]["leaders"][0]))
-    assert call(cluster, "order/o1/Decide", {"approve": True}) == 200
+    assert call(cluster, "order/o1/Decide", {"approve": True}, **{"Understudy-Caller": "mia", "Understudy-Groups": "managers"}) == 200
 
     wait_for("a slow charge", lambda: re.search(r"charge: running, started \S+Z, \d+\.\d s so far", inspect(cluster)))
     charge_may_end.set()

@@ -73,6 +73,21 @@ struct with_wrong_edits : understudy::entity<Customer> {
   void on(Buy::Reader) { (void)understudy::append(edit().getTickets(), "a1"); }
 };
 
+struct with_private_allow : understudy::entity<Ticket> {
+  using requests = understudy::list<Hold>;
+  void on(Hold::Reader) {}
+
+ private:
+  bool allow(const understudy::principal&) const { return false; }
+};
+
+struct with_swapped_allow : understudy::entity<Ticket> {
+  using requests = understudy::list<Hold>;
+  bool allow(const understudy::principal&) const { return true; }
+  bool allow(Hold::Reader, const understudy::principal&) const { return false; }
+  void on(Hold::Reader) {}
+};
+
 void add_wrong_entities(understudy::service& s) {
   s.add<with_data_member>("a");
   s.add<without_handler>("b");
@@ -86,6 +101,8 @@ void add_wrong_entities(understudy::service& s) {
   s.add<with_public_answer>("j");
   s.add<with_listed_reader>("k");
   s.add<with_unlisted_handler>("l");
+  s.add<with_private_allow>("m");
+  s.add<with_swapped_allow>("n");
 }
 
 void add_wrong_record_handlers(understudy::service& s) {

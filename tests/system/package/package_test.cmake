@@ -46,6 +46,8 @@ set(expected_errors
     "list structs of a Cap'n Proto schema"
     "a const handler is a read and cannot call edit"
     "take a Reader and return a new list"
+    "the name `allow` belongs to the access check"
+    "the access check for one request type M is a public"
     "a handler names the types of its parameters"
     "a handler is not 'mutable'"
     "a handler of one record needs a function before it")

@@ -9,6 +9,7 @@ A program with an address or a singleton also gets a rolling restart that only /
 The nodes of kv also get SIGTERM with `--stop-wait`.
 """
 
+import base64
 import collections
 import concurrent.futures
 import contextlib
@@ -102,7 +103,7 @@ class Embedded(Row):
                 continue
             with open(self.directory / f"{node}.log", "ab") as log:
                 self.processes[node] = subprocess.Popen([self.program, "serve", self.config.name, node, str(self.own_ports[node])], stdout=log,
-                                                        stderr=log, cwd=self.directory, env=os.environ | {"WEBHOOK_SECRET": "secret"})
+                                                        stderr=log, cwd=self.directory, env=os.environ | {"WEBHOOK_SECRET": "secret", "PROXY_PASSWORD": "proxy"})
 
     def write(self, node, n):
         body = json.dumps({"event": n + 1, "customer": "ann", "cents": 10}).encode()
@@ -112,8 +113,9 @@ class Embedded(Row):
             return True
 
     def answer(self, node):
-        port, header = (self.ports[node], "Understudy-Caller") if node in self.joiners else (self.own_ports[node], "X-Forwarded-User")
-        return request(port, "GET", "/api/v1/services/payments/account/ann/Balance", headers={header: "ann"})[1]
+        by_proxy = {"Authorization": "Basic " + base64.b64encode(b"ann:proxy").decode()}
+        port, login = (self.ports[node], {"Understudy-Caller": "ann"}) if node in self.joiners else (self.own_ports[node], by_proxy)
+        return request(port, "GET", "/api/v1/services/payments/account/ann/Balance", headers=login)[1]
 
     def expected(self, n):
         return {"cents": 10 * n, "count": n}

@@ -59,7 +59,7 @@ struct idempotent_outcome {
   /// temporary key is its lifetime in seconds.
   static constexpr request_sequence sequence{1};
 
-  std::uint32_t owner = 0;        ///< The user to whom the key is charged.
+  std::uint32_t owner = 0;        ///< The share_id::number() to which the key is charged.
   std::uint64_t fingerprint = 0;  ///< See request_fingerprint().
   std::string_view reply = {};    ///< See kept_reply().
 

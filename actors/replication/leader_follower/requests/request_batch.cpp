@@ -417,12 +417,14 @@ request_batch::reply_type request_batch::find_late_reply(session_id session,
 void request_batch::record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
                                             const std::string& reply, log_index next_index,
                                             const batch_limits& limits) {
-  idempotent_outcome outcome{request.getUser(), fingerprint_of(request), kept_reply(reply)};
+  const auto holder = share_id::of(request);
+  const auto kind = request.getTemporaryKeySeconds() > 0 ? key_kind::temporary : key_kind::lasting;
+  idempotent_outcome outcome{holder.number(), fingerprint_of(request),
+                             kept_reply(reply, holder, kind)};
 
   // If memory is short, a temporary key drops a large reply, and only prevents a second execution.
-  const bool is_optional = request.getTemporaryKeySeconds() > 0 &&
-                           idempotency_table::overhead_bytes + reply.size() > small_key_bytes_max;
-  if (is_optional && node_.memory->find_full_key_share({.user = request.getUser(),
+  const bool is_optional = kind == key_kind::temporary && is_large_reply(reply);
+  if (is_optional && node_.memory->find_full_key_share({.holder = holder,
                                                         .kind = key_kind::optional_reply,
                                                         .is_replica = stores_records(limits)}))
     outcome.reply = {};
@@ -538,7 +540,7 @@ std::optional<rejection> request_batch::admit_write(message::Request::Reader req
   if (auto refused = check_room(node_, view, request.getType(), limits)) return refused;
   if (request.getIdempotencyKey() != 0) {
     const key_request key{
-        .user = request.getUser(),
+        .holder = share_id::of(request),
         .kind = request.getTemporaryKeySeconds() > 0 ? key_kind::temporary : key_kind::lasting,
         .is_delete = view.has_changes() && view.counts_as_delete(),
         .is_replica = stores_records(limits)};
@@ -554,18 +556,18 @@ std::optional<rejection> request_batch::admit_write(message::Request::Reader req
   // This check comes last, because it takes the write's part of the reserve.
   const auto backlog_bytes_max = group_.limits.uncommitted_bytes - limits.withheld_bytes;
   if (needs_backlog_reserve(bytes, limits, backlog_bytes_max) &&
-      !use_backlog_reserve(request.getUser(), bytes, backlog_bytes_max, next_index))
+      !use_backlog_reserve(share_id::of(request), bytes, backlog_bytes_max, next_index))
     return rejection{message::Reason::OVERLOADED, backlog_full_text};
   return std::nullopt;
 }
 
-bool request_batch::use_backlog_reserve(std::uint32_t user, std::size_t bytes,
+bool request_batch::use_backlog_reserve(share_id holder, std::size_t bytes,
                                         std::size_t backlog_bytes_max, log_index next_index) {
   constexpr std::size_t overhead_bytes = 256;  // The leader's bookkeeping for one write.
   backlog_reserve_.release(/*first=*/0, /*last=*/uncommitted_.commit().value);
   bytes += overhead_bytes;
-  if (bytes > backlog_reserve_.room(user, backlog_bytes_max)) return false;
-  backlog_reserve_.add(user, bytes, next_index.value);
+  if (bytes > backlog_reserve_.room(holder, backlog_bytes_max)) return false;
+  backlog_reserve_.add(holder, bytes, next_index.value);
   return true;
 }
 

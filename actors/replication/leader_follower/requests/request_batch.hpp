@@ -120,7 +120,7 @@ class request_batch {
                                                   log_index next_index);
   /// Returns true if a write of `bytes` fits into the reserve, and counts the write until its
   /// commit.
-  bool use_backlog_reserve(std::uint32_t user, std::size_t bytes, std::size_t backlog_bytes_max,
+  bool use_backlog_reserve(share_id holder, std::size_t bytes, std::size_t backlog_bytes_max,
                            log_index next_index);
   std::size_t outcome_count() const;
   std::int64_t now_ms() {

@@ -369,11 +369,12 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   }
 
   // 4. The entry needs room for the idempotency key, and a copy of the request's body.
+  const auto holder = share_id::of(request);
   if (idempotency.idempotency_key != 0) {
     const bool is_delete = view.has_changes() && view.counts_as_delete();
-    if (auto refused = check_key_room(
-            node_, group_.service.name(),
-            {request.getUser(), key_kind::lasting, is_delete, stores_partition(group_)}))
+    if (auto refused =
+            check_key_room(node_, group_.service.name(),
+                           {holder, key_kind::lasting, is_delete, stores_partition(group_)}))
       return reject(reply, std::move(*refused));
   }
   try {
@@ -391,8 +392,8 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
                                   .body = fits ? std::string_view{body_} : std::string_view{},
                                   .idempotency_key = idempotency.idempotency_key,
                                   .fingerprint = idempotency.fingerprint,
-                                  .reply = kept_reply(ran.reply),
-                                  .owner = request.getUser()};
+                                  .reply = kept_reply(ran.reply, holder, key_kind::lasting),
+                                  .owner = holder.number()};
 
   // 5. Peers with a full disk receive the log up to the last delete, so note its position.
   if (view.has_changes() && view.counts_as_delete()) last_delete_index_ = store_.log().next_index();

@@ -27,7 +27,7 @@ struct request_metadata {
   std::uint64_t idempotency_key = 0;
   std::uint64_t fingerprint = 0;  ///< A hash that distinguishes requests with the same key.
   std::string_view reply = {};    ///< See kept_reply().
-  std::uint32_t owner = 0;        ///< The user to whom the key is charged.
+  std::uint32_t owner = 0;        ///< The share_id::number() to which the key is charged.
 };
 
 /// Replaces the contents of `into` with the metadata of an entry that made `changes`. Omits the

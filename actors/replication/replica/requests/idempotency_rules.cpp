@@ -1,5 +1,6 @@
 #include "actors/replication/replica/requests/idempotency_rules.hpp"
 
+#include "actors/replication/replica/requests/idempotency_table.hpp"
 #include "runtime/core/bytes.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/crashes/parking.hpp"
@@ -30,9 +31,15 @@ std::unique_ptr<capnp::MessageBuilder> with_edited_call(message::Request::Reader
 
 }  // namespace
 
-std::string_view kept_reply(std::string_view reply) {
+bool is_large_reply(std::string_view reply) {
+  return idempotency_table::overhead_bytes + reply.size() > small_key_bytes_max;
+}
+
+std::string_view kept_reply(std::string_view reply, share_id holder, key_kind kind) {
   constexpr std::size_t reply_bytes_max = 128u << 10;
-  return reply.size() <= reply_bytes_max ? reply : std::string_view{};
+  const bool keeps_only_small = holder.end_user == share_id::visitors && kind == key_kind::lasting;
+  const bool fits = keeps_only_small ? !is_large_reply(reply) : reply.size() <= reply_bytes_max;
+  return fits ? reply : std::string_view{};
 }
 
 std::uint64_t scoped_idempotency_key(const node_context& node, const service& target,

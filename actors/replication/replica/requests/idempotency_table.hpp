@@ -41,7 +41,7 @@ class idempotency_table {
     std::string_view result;
     std::int64_t time_ms = 0;  ///< The time of the execution.
     key_lifetime lifetime = {};
-    std::uint32_t owner = 0;  ///< The user to whom the key is charged.
+    std::uint32_t owner = 0;  ///< The share_id::number() to which the key is charged.
   };
   /// The position of a scan, which sees only the keys that the table had when the scan began.
   struct cursor {

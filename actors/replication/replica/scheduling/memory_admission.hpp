@@ -30,10 +30,10 @@ inline execution_result execute_within_memory(const service& target,
                                               message::Request::Reader request,
                                               record_view& records, const node_context& node,
                                               request_limits limits, std::size_t batch_bytes) {
-  limits.reply_room = node.memory->reply_room(request.getUser(), batch_bytes);
+  limits.reply_room = node.memory->reply_room(share_id::of(request), batch_bytes);
   auto result = execute(target, request, records, node, limits);
   if (limits.reply_room != SIZE_MAX)
-    node.memory->use_reply_reserve(request.getUser(),
+    node.memory->use_reply_reserve(share_id::of(request),
                                    result.reply.size() + result.tail.bytes.size());
   return result;
 }

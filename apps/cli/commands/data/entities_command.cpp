@@ -39,6 +39,8 @@ struct entities_options {
   bool unfinished = false;
   bool abandon = false;
   bool discard = false;
+  bool all_types = false;
+  bool all_keys = false;
   bool json = false;
 };
 
@@ -222,6 +224,10 @@ class entities_client {
     query_parameters query{{"type", words_.empty() ? "" : words_[0]}, {"key", options_.key}};
     if (options_.action == "list") return list_pending(path, query);
     if (options_.action == "retry") return retry_effects(path, query);
+    if (words_.empty() != options_.all_types)
+      throw command_failure{"select the work with exactly one of TYPE and --all-types"};
+    if (options_.all_types) query.emplace("all_types", "true");
+    if (options_.all_keys) query.emplace("all_keys", "true");
     if (options_.discard) query.emplace("discard", "true");
     if (send("POST", path + "/" + options_.action, query).value("existed", true) == false)
       throw command_failure{"there is no such rule; `pending list` shows the rules"};
@@ -420,6 +426,7 @@ class entities_client {
     const bool is_broadcast = options_.key.empty();
     query_parameters query{{"id", id}, {"key", options_.key}, {"prefix", options_.prefix}};
     if (is_broadcast) query.emplace("rate", std::to_string(options_.rate));
+    if (is_broadcast && options_.prefix.empty()) query.emplace("all", "true");
     if (is_broadcast)
       print_line(
           "broadcast {0}: repeat this command with --id {0} to follow it, or run "
@@ -615,6 +622,14 @@ class pending_work_command final : public cli_command {
       each->add_option("--key", options_.key,
                        "Only work for this entity, or the effects that it has sent")
           ->needs("WORDS");
+    }
+    for (auto* each : {park, unpark}) {
+      each->add_flag("--all-types", options_.all_types, "In place of TYPE: work of any type");
+      auto* all_keys = each->add_flag("--all-keys", options_.all_keys, "Work for any entity");
+      parser.require(each, "select the entities with exactly one of --key and --all-keys",
+                     [key = each->get_option("--key"), all_keys] {
+                       return key->count() + all_keys->count() == 1;
+                     });
     }
     target_.add_option_to(command);
     return command;

@@ -95,7 +95,7 @@ bool is_section_requested(std::span<const std::string_view> arguments, std::stri
 }
 
 bool may_read_metrics(const session& client, const server_info& server) {
-  return !server.users || server.users->find(client.login)->allows(understudy::user_role::read);
+  return !server.users || server.users->find(client.login)->allows(understudy::user_role::monitor);
 }
 
 void begin_section(std::string& text, std::string_view name) {

@@ -12,6 +12,7 @@ std::string acl_rules_of(const understudy::user& entry) {
   auto rules = "user " + (entry.name.empty() ? "default" : entry.name);
   if (entry.role == user_role::none) return rules + " off -@all";
   rules += entry.name.empty() ? " on nopass" : " on";
+  if (entry.role == user_role::monitor) return rules + " +@connection +info";
   for (const auto& prefix : entry.prefixes) {
     rules += " ~";
     for (const char c : prefix) {

@@ -12,9 +12,16 @@ using understudy::user_role;
 constexpr char key_permission_error[] =
     "NOPERM this user has no permissions to access one of the keys used as arguments";
 
+/// Returns true for CLIENT LIST, which accesses no keys, but reveals other users' connections.
+bool lists_clients(const command& spec, std::span<const std::string_view> arguments) {
+  return spec.name == "client" && equals_ignore_case(arguments[1], "LIST");
+}
+
 user_role role_needed_for(const command& spec, std::span<const std::string_view> arguments) {
   if (is_operator_command(spec, arguments)) return user_role::operate;
-  return spec.has(command::write) ? user_role::write : user_role::read;
+  if (spec.has(command::write)) return user_role::write;
+  const bool reads = spec.first_key != 0 || spec.run != nullptr || lists_clients(spec, arguments);
+  return reads ? user_role::read : user_role::monitor;
 }
 
 }  // namespace
@@ -27,8 +34,6 @@ bool is_operator_command(const command& spec, std::span<const std::string_view> 
 understudy::status check_permission(const understudy::user& rights, const command& spec,
                                     std::span<const std::string_view> arguments) {
   if (spec.has(command::before_login)) return understudy::done{};
-  // CLIENT LIST accesses no keys, but reveals the state of other users' connections.
-  const bool lists_clients = spec.name == "client" && equals_ignore_case(arguments[1], "LIST");
   const auto needed = role_needed_for(spec, arguments);
   if (rights.allows(needed)) return understudy::done{};
   const auto refusal = [&](std::string_view right) {
@@ -42,7 +47,7 @@ understudy::status check_permission(const understudy::user& rights, const comman
     if (rights.allows(needed, key_set_of(arguments))) return understudy::done{};
     return understudy::failure{understudy::errc::not_permitted, key_permission_error};
   }
-  if (spec.run != nullptr || lists_clients) return refusal("access to all keys");
+  if (spec.run != nullptr || lists_clients(spec, arguments)) return refusal("access to all keys");
   return understudy::done{};
 }
 

@@ -229,11 +229,12 @@ class http_connection final : private exchange_transport {
   /// Counts the connection against the share of the client of `request`. The connection keeps that
   /// share until another client sends a request on it, as behind a proxy.
   std::optional<http_response> claim_share(const http_request& request) {
-    auto share = share_of(server_.node.get(), request);
-    if (has_share_ && output_.user == share.name) return std::nullopt;
-    auto refusal = table_.claim_share(entry_, share.name, share.role);
+    const auto share = share_of(server_.node.get(), request);
+    auto name = share.holder.name();
+    if (has_share_ && output_.user == name) return std::nullopt;
+    auto refusal = table_.claim_share(entry_, share.holder, share.role);
     has_share_ = !refusal;
-    output_.user = std::move(share.name);
+    output_.user = std::move(name);
     return refusal;
   }
 

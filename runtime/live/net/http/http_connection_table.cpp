@@ -93,8 +93,9 @@ void http_connection_table::close_idle(std::size_t limit) {
 }
 
 std::optional<http_response> http_connection_table::claim_share(handle connection,
-                                                                const std::string& name,
+                                                                const share_holder& holder,
                                                                 user_role role) {
+  const auto name = holder.name();
   const std::lock_guard lock{mutex_};
   if (connection->state == closed) return std::nullopt;  // admit_request() refuses it.
   connection->share.reset();
@@ -104,10 +105,11 @@ std::optional<http_response> http_connection_table::claim_share(handle connectio
     if (connection_shares_.contains(name)) return close_oldest(idle, &name);
     return close_oldest(idle) || close_oldest(uploading);
   };
-  auto acquired = connection_shares_.acquire(name, role, share_max);
-  while (!acquired && close_one()) acquired = connection_shares_.acquire(name, role, share_max);
+  auto acquired = connection_shares_.acquire(holder, role, share_max);
+  while (!acquired && close_one()) acquired = connection_shares_.acquire(holder, role, share_max);
   if (!acquired) return overloaded_response(acquired.error().text);
   connection->share = std::move(*acquired);
+  connection->holder = holder;
   connection->role = role;
   return std::nullopt;
 }
@@ -170,7 +172,7 @@ std::optional<http_response> http_connection_table::admit_stream(handle connecti
   const std::lock_guard lock{mutex_};
   if (connection->state != busy) return std::nullopt;
   auto acquired =
-      stream_shares_.acquire(std::string{user_of(*connection)}, connection->role,
+      stream_shares_.acquire(connection->holder, connection->role,
                              user_connections_max(*account_, idle_bytes_ + open_stream_bytes));
   if (!acquired) return overloaded_response(acquired.error().text);
   move(connection, streaming);

@@ -56,8 +56,8 @@ class http_connection_table {
   /// Closes up to `limit` connections whose request has not reached a handler.
   void close_idle(std::size_t limit);
 
-  /// Counts `connection` against the share of `name`, and no longer against any other.
-  std::optional<http_response> claim_share(handle connection, const std::string& name,
+  /// Counts `connection` against the share of `holder`, and no longer against any other.
+  std::optional<http_response> claim_share(handle connection, const share_holder& holder,
                                            user_role role);
   /// Counts the part of the body that `request` has so far. Makes room by closing the uploads that
   /// have lasted longer than `stale_after`, and then those of a user who holds more.
@@ -80,6 +80,7 @@ class http_connection_table {
     std::size_t body_bytes = 0;
     user_shares::ticket share = {};  ///< Null until the first request, and for a probe.
     user_shares::ticket stream_share = {};
+    share_holder holder = {};          ///< Of `share`.
     user_role role = user_role::none;  ///< The role of the user of `share`.
   };
 

@@ -35,6 +35,37 @@ http_response users_pending_response() {
                       users_pending_code);
 }
 
+/// Returns why a client of `admin` needs a login, whatever the setting `anonymous` says. Returns
+/// null if the setting applies. `table` may be null.
+const char* reason_to_require_login(const node_context& node, const user_table* table,
+                                    const http_request& request) {
+  if (request.port != http_port::admin) return nullptr;
+
+  // An effect may fetch a URL that a visitor has chosen, and it runs inside the network.
+  if (request.headers.contains(effect_header))
+    return "an effect needs a login at the address admin; send a user's secret, or call the "
+           "address http";
+
+  // The role of a program's visitors must not apply here, where no hook runs and keys are listed.
+  // But a cluster whose operators have no login yet must not lose them.
+  if (!node.access.authenticate || table == nullptr) return nullptr;
+  const bool has_only_anonymous_operators =
+      !table->restricts_anonymous() && !table->is_pending() && !table->has_operator();
+  if (has_only_anonymous_operators) return nullptr;
+  return "log in with a user's secret or certificate, because this program has app::authenticate, "
+         "and so `anonymous` applies only at the address http; for the command line, set "
+         "UNDERSTUDY_SECRET_FILE";
+}
+
+/// Returns the response to a client that has not logged in, and must.
+http_response login_required_response(const node_context& node, const http_request& request,
+                                      const char* text) {
+  node.access.users->report(denial::login_required, "http", request.peer);
+  auto response = http_error(401, text);
+  response.headers = login_challenge();
+  return response;
+}
+
 /// Logs the client in as one of the users in `table`, or as the anonymous user.
 std::optional<http_response> log_in_user(const node_context& node, const user_table& table,
                                          http_request& request) {
@@ -97,6 +128,8 @@ void drop_ambient_login(http_request& request) {
 
 std::optional<http_response> identify_client(const node_context& node, http_request& request) {
   const auto table = node.access.users->current();
+  const auto* needs_login = reason_to_require_login(node, table.get(), request);
+  request.may_be_anonymous = needs_login == nullptr;
   if (is_open_to_all(request)) {
     if (table) request.client = login_of(*table, request).value_or(login{});
     return std::nullopt;
@@ -105,21 +138,23 @@ std::optional<http_response> identify_client(const node_context& node, http_requ
   const bool has_hook = request.port == http_port::application && node.access.authenticate;
   if (has_hook && !(table && has_credentials_of_user(*table, request)))
     return log_in_end_user(node, table.get(), request);
-  return table ? log_in_user(node, *table, request) : std::nullopt;
+  if (table)
+    if (auto refusal = log_in_user(node, *table, request)) return refusal;
+  if (needs_login != nullptr && request.client.user.empty())
+    return login_required_response(node, request, needs_login);
+  return std::nullopt;
 }
 
 connection_share share_of(const node_context* node, const http_request& request) {
-  // No user has a name with a space or with parentheses.
-  if (request.end_user) return {"end user " + request.end_user->name};
-  if (!is_for_operators(request)) return {request.client.user};
+  if (!is_for_operators(request)) return {share_holder_of(request)};
 
   // Operators have a share of their own, so that an application which uses their login, or a
   // cluster without users, cannot lock them out.
   const auto table = node != nullptr ? node->access.users->current() : nullptr;
   const auto* rights = table ? table->find(request.client) : nullptr;
   const bool is_operator = !table || (rights != nullptr && rights->role == user_role::operate);
-  if (is_operator) return {"(operators)", user_role::operate};
-  return {request.client.user};
+  if (is_operator) return {{"(operators)"}, user_role::operate};
+  return {share_holder_of(request)};
 }
 
 }  // namespace understudy

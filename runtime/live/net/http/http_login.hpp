@@ -15,14 +15,15 @@ struct node_context;
 /// token.
 void drop_ambient_login(http_request& request);
 
-/// Sets `request.client` or `request.end_user`. At first, `request.client` has the login of the
-/// client's certificate, if any. Returns the response if the credentials are invalid, or if the
-/// client must log in. A probe, such as a load balancer's request for /readyz, is never refused.
+/// Sets `request.client` or `request.end_user`, and `request.may_be_anonymous`. At first,
+/// `request.client` has the login of the client's certificate, if any. Returns the response if the
+/// credentials are invalid, or if the client must log in. A probe, such as a load balancer's
+/// request for /readyz, is never refused.
 std::optional<http_response> identify_client(const node_context& node, http_request& request);
 
 /// The share of the connections against which a request counts.
 struct connection_share {
-  std::string name;
+  share_holder holder;
   user_role role = user_role::write;
 };
 /// Returns the share of the client that identify_client() has found. `node` may be null.

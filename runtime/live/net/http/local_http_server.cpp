@@ -43,9 +43,9 @@ class local_request_account : public std::enable_shared_from_this<local_request_
         bodies_(node, memory_use::frontend_buffers),
         responses_(node, memory_use::frontend_buffers) {}
 
-  /// Counts a request of `user` that waits for its response. A small body always has room, and so
-  /// has one body of any size.
-  result<ticket> admit(const std::string& user, std::size_t body_bytes) {
+  /// Counts a request of `holder` that waits for its response. A small body always has room, and
+  /// so has one body of any size.
+  result<ticket> admit(const share_holder& holder, std::size_t body_bytes) {
     const std::lock_guard lock{mutex_};
 
     // The memory of a request already includes a small body.
@@ -57,12 +57,12 @@ class local_request_account : public std::enable_shared_from_this<local_request_
     // Backpressure: a program that takes no responses gets no further ones.
     if (responses_.bytes() > local_buffer_limit(responses_))
       return at_limit(responses_, "responses that the program has not taken");
-    return take_slot(waiting_, user, body_bytes);
+    return take_slot(waiting_, holder, body_bytes);
   }
-  /// Counts a stream or a long poll of `user`.
-  result<ticket> admit_long_lived(const std::string& user) {
+  /// Counts a stream or a long poll of `holder`.
+  result<ticket> admit_long_lived(const share_holder& holder) {
     const std::lock_guard lock{mutex_};
-    return take_slot(long_lived_, user, 0);
+    return take_slot(long_lived_, holder, 0);
   }
   /// Counts a response, and keeps the ticket of its `request`. One response of any size fits,
   /// because the handler has already allocated the memory.
@@ -85,9 +85,10 @@ class local_request_account : public std::enable_shared_from_this<local_request_
                                   "; retry later, or raise memory_max"};
   }
 
-  result<ticket> take_slot(user_shares& slots, const std::string& user, std::size_t body_bytes) {
-    // No slot is reserved, because operators use the node's port.
-    auto slot = slots.acquire(user, user_role::operate,
+  result<ticket> take_slot(user_shares& slots, const share_holder& holder, std::size_t body_bytes) {
+    // No slot is reserved, because operators use the node's port. Neither do other users come here,
+    // so each end user counts like a user.
+    auto slot = slots.acquire({holder.name()}, user_role::operate,
                               user_connections_max(requests_.account(), local_request_bytes));
     if (!slot) return slot.error();
     requests_.add(local_request_bytes);
@@ -123,18 +124,19 @@ struct local_http_server::loop {
   struct entry final : exchange_transport {
     /// `admitted` counts the waiting request. The handler's http_reply shares it, because after a
     /// cancellation, the body may still wait for the worker, and must still count.
-    entry(loop& server, std::shared_ptr<local_exchange> caller, std::string user,
+    entry(loop& server, std::shared_ptr<local_exchange> caller, share_holder own_holder,
           std::shared_ptr<local_request_account::ticket> admitted)
         : account(*server.account),
           client(std::move(caller)),
           ticket(std::move(admitted)),
-          output{[this] { client->cancel(); }, std::move(user)},
+          holder(std::move(own_holder)),
+          output{[this] { client->cancel(); }, holder.name()},
           driver(*this, server.outputs, output, ticket) {}
 
     void wake() override { client->wake_server(); }
     std::optional<http_response> admit_long_lived() override {
       if (long_lived_ticket) return std::nullopt;
-      auto admitted = account.admit_long_lived(output.user);
+      auto admitted = account.admit_long_lived(holder);
       if (!admitted) return overloaded_response(admitted.error().text);
       // The request leaves its place among the waiting requests to another one.
       long_lived_ticket = std::move(*admitted);
@@ -159,6 +161,7 @@ struct local_http_server::loop {
     const std::shared_ptr<local_exchange> client;
     const std::shared_ptr<local_request_account::ticket> ticket;
     local_request_account::ticket long_lived_ticket;  ///< Replaces `ticket`.
+    const share_holder holder;
     buffer_account::holder output;
     exchange_driver driver;
   };
@@ -260,18 +263,18 @@ void local_http_server::submit(http_request request, std::shared_ptr<local_excha
   }
 
   // Admit the request on the caller's thread, so that the mailbox stays bounded.
-  const std::string user = request.end_user ? request.end_user->name : "";
-  auto admitted = server->account->admit(user, request.body.size());
+  const auto holder = share_holder_of(request);
+  auto admitted = server->account->admit(holder, request.body.size());
   if (!admitted) {
     client->respond(overloaded_response(admitted.error().text));
     return;
   }
 
   // The loop's thread creates the entry, and calls the handler unless the program has cancelled.
-  auto start = [server, id, client, user, request = std::move(request),
+  auto start = [server, id, client, holder, request = std::move(request),
                 ticket = std::make_shared<local_request_account::ticket>(
                     std::move(*admitted))]() mutable {
-    const auto added = server->entries.try_emplace(id, *server, client, user, std::move(ticket));
+    const auto added = server->entries.try_emplace(id, *server, client, holder, std::move(ticket));
     auto& driver = added.first->second.driver;
     if (!client->is_cancelled())
       driver.start(server->on_request, std::move(request), server->mailbox);

@@ -48,8 +48,8 @@ TEST_F(Impersonation, KeepsTheRightsButNotTheGroupsOfTheUser) {
   set_users({ann, web});
   ASSERT_EQ(identify("web", {}), 0);
   EXPECT_EQ(access->caller(), (principal{"web", {"backends"}}));
-  ASSERT_EQ(identify("web", {{caller_header, "ann"}, {groups_header, "a b ,\tc"}}), 0);
-  EXPECT_EQ(access->caller(), (principal{"ann", {"a b", "c"}}));
+  ASSERT_EQ(identify("web", {{caller_header, "eve"}, {groups_header, "a b ,\tc"}}), 0);
+  EXPECT_EQ(access->caller(), (principal{"eve", {"a b", "c"}}));
   EXPECT_TRUE(access->allows(user_role::read, "shop:1"));
   EXPECT_FALSE(access->allows(user_role::write, "shop:1"));
   EXPECT_FALSE(access->allows(user_role::read, "bank:1"));
@@ -64,6 +64,18 @@ TEST_F(Impersonation, LosesAllRightsOnceTheUserCannotVouchForTheCaller) {
   set_users({{"ann", ann.role}, {"web", web.role}});
   EXPECT_FALSE(for_bob.allows(user_role::read, "shop:1"));
   EXPECT_FALSE(access->allows(user_role::read));
+}
+
+TEST_F(Impersonation, NeverPassesForAUser) {
+  set_users({ann, web});
+  EXPECT_EQ(identify("web", {{caller_header, "ann"}}), 403);
+  EXPECT_EQ(identify("web", {{caller_header, "web"}}), 403);
+
+  // The watch of an end user ends when a user gets its name.
+  ASSERT_EQ(identify("web", as_bob), 0);
+  ASSERT_TRUE(access->allows(user_role::read, "shop:1"));
+  set_users({ann, web, {"bob", user_role::read}});
+  EXPECT_FALSE(access->allows(user_role::read, "shop:1"));
 }
 
 TEST_F(Impersonation, NeedsValidNames) {

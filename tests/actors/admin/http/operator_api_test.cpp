@@ -46,7 +46,12 @@ struct OperatorApi : AdminApi {
     actors.push_back(system.spawn([reply, run](int) { return caf::behavior{reply, run}; }, 0));
     node->registry->add(gateway_key("shop"), actors.back());
   }
-  http_response park() { return send_request({"POST", "/api/v1/pending/shop/item/park", ""}); }
+  http_response park() {
+    return send_request({"POST",
+                         "/api/v1/pending/shop/item/park",
+                         "",
+                         {{"all_types", "true"}, {"all_keys", "true"}}});
+  }
 
   std::array<std::atomic<unsigned>, partition_count> attempts = {};
 };
@@ -75,7 +80,10 @@ TEST_F(OperatorApi, ReportsALastingOverload) {
 TEST_F(OperatorApi, DeniesAReceiverOnlyIfAllPartitionsHaveReplied) {
   overload([](std::uint32_t partition) { return partition == 7 ? attempts_max : 0; });
   const auto park_removed = [this] {
-    return send_request({"POST", "/api/v1/pending/shop/removed/park", ""});
+    return send_request({"POST",
+                         "/api/v1/pending/shop/removed/park",
+                         "",
+                         {{"all_types", "true"}, {"all_keys", "true"}}});
   };
   EXPECT_THAT(park_removed().body, HasSubstr("a partition has not replied: shop/7: busy"));
   EXPECT_EQ(park_removed().status, 404);

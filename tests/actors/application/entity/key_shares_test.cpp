@@ -47,7 +47,8 @@ struct wordy_cluster : courier_cluster {
   }
 
   /// Sends a write of `user` to the desk that has the number of the idempotency key.
-  us::call_result<flows::Ask> send(const std::string& user, const us::submit_options& options) {
+  us::call_result<flows::Ask> send(const std::string& user, const us::submit_options& options,
+                                   const std::optional<std::string>& end_user = {}) {
     const auto key = std::to_string(options.idempotency_key);
     const auto fill = [&](us::message::Invoke::Builder call) {
       call.setEntity("desk");
@@ -56,11 +57,12 @@ struct wordy_cluster : courier_cluster {
       call.getBody().initAs<flows::Ask>();
       call.getCaller().setName("visitor" + key);
     };
-    return us::test::outside_call{node("a"), "desks", "", user, ++last_connection}
+    return us::test::outside_call{node("a"), "desks", "", user, ++last_connection, false, end_user}
         .send<us::message::Invoke, flows::Ask>(fill, options);
   }
-  us::call_result<flows::Ask> ask(const std::string& user, const us::submit_options& options) {
-    const auto asked = send(user, options);
+  us::call_result<flows::Ask> ask(const std::string& user, const us::submit_options& options,
+                                  const std::optional<std::string>& end_user = {}) {
+    const auto asked = send(user, options, end_user);
     advance(500ms);
     return asked;
   }
@@ -95,13 +97,58 @@ TEST(KeyShares, CountTheKeysThatAreNotCommittedYet) {
   EXPECT_TRUE(cluster.ask("ann", {.idempotency_key = 1}).done());
 }
 
+TEST(KeyShares, OfOneEndUserLeaveRoomForTheOthersOfItsUser) {
+  for (const auto pattern : backup_patterns)
+    for (const std::string user : {"", "backend"}) {
+      wordy_cluster cluster{4, pattern};
+      for (const auto& name : cluster.nodes()) cluster.crowd(name);
+      std::uint64_t key = 1;
+      while (cluster.ask(user, {.idempotency_key = key}, "eve").done()) ASSERT_LT(++key, 100u);
+      EXPECT_TRUE(cluster.ask(user, {.idempotency_key = 101}, "ann").done());
+      EXPECT_TRUE(cluster.ask(user, {.idempotency_key = 102}, "").done()) << "a visitor";
+    }
+}
+
+TEST(KeyShares, OfOneEndUserCountAtTheNextLeader) {
+  wordy_cluster cluster{1};
+  for (const auto& name : cluster.nodes()) cluster.crowd(name);
+  std::uint64_t key = 1;
+  while (cluster.ask("", {.idempotency_key = key}, "eve").done()) ASSERT_LT(++key, 100u);
+  const auto successor = cluster.follower();
+  cluster.request_leadership_transfer(successor);
+  cluster.advance(2s);
+  ASSERT_EQ(cluster.leader(), successor);
+  EXPECT_FALSE(cluster.ask("", {.idempotency_key = 101}, "eve").done());
+  EXPECT_TRUE(cluster.ask("", {.idempotency_key = 102}, "ann").done());
+}
+
+TEST(KeyShares, DoNotGrowWithTheNumberOfEndUsers) {
+  wordy_cluster cluster{1};
+  cluster.crowd("c");
+  for (std::uint64_t key = 1; key < 100; ++key)
+    cluster.ask("backend", {.idempotency_key = key}, "invented " + std::to_string(key));
+  for (std::uint64_t key = 101; key < 105; ++key)
+    EXPECT_TRUE(cluster.ask("ann", {.idempotency_key = key}).done());
+}
+
+TEST(KeyShares, OfVisitorsKeepNoLargeReply) {
+  for (const auto pattern : backup_patterns) {
+    wordy_cluster cluster{1, pattern};
+    cluster.crowd("c");
+    for (std::uint64_t key = 1; key <= 100; ++key)
+      ASSERT_TRUE(cluster.ask("", {.idempotency_key = key}, "").done()) << key;
+    EXPECT_EQ(cluster.ask("", {.idempotency_key = 1}, "").reason(), us::message::Reason::FORGOTTEN)
+        << "the retry must not run";
+  }
+}
+
 TEST(KeyShares, CountWhatAUserHoldsOnlyOnAPeer) {
   wordy_cluster cluster{1};
   const auto follower = cluster.follower();
   cluster.crowd(follower);
   us::key_claim other_partition;
   other_partition.charge_to(us::memory_account_of(&*cluster.node(follower).context()));
-  other_partition.add(us::request_source::user_of("eve"), cluster.room_bytes * 9 / 10);
+  other_partition.add(us::share_id::user_of("eve"), cluster.room_bytes * 9 / 10);
   cluster.advance(1s);
   EXPECT_FALSE(cluster.ask("eve", {.idempotency_key = 1}).done());
   EXPECT_TRUE(cluster.ask("ann", {.idempotency_key = 1}).done());
@@ -130,7 +177,7 @@ TEST(KeyShares, IgnoreTheExpiredKeysOfAStalledFollower) {
     cluster.client_at("a").call<flows::Ask>(us::ref<wordy_desk>{"large"}, fill).wait();
   cluster.advance(11min);
   const auto account = us::memory_account_of(&*cluster.node(follower).context());
-  ASSERT_GT(account->keys().usage_of(us::request_source::user_of("ann")).bytes, 150'000);
+  ASSERT_GT(account->keys().usage_of({us::share_id::user_of("ann")}).of_user.bytes, 150'000);
   EXPECT_TRUE(cluster.ask("ann", {.idempotency_key = 60}).done());
 }
 

@@ -217,20 +217,20 @@ TEST(ReplyMemory, LeavesRoomOnlyForSmallRepliesWhileLargeOnesWait) {
   std::vector waiting{
       us::make_frame<us::message::Reply>({}, [](auto reply) { reply.initBody(17u << 20); })};
   memory.track_replies(waiting);
-  EXPECT_EQ(memory.reply_room(1, 0), 1u << 20);
-  memory.use_reply_reserve(1, 2u << 20);
+  EXPECT_EQ(memory.reply_room({1}, 0), 1u << 20);
+  memory.use_reply_reserve({1}, 2u << 20);
   std::vector reserved{
       us::make_frame<us::message::Reply>({}, [](auto reply) { reply.initBody(2u << 20); })};
   memory.track_replies(reserved);
-  EXPECT_EQ(memory.reply_room(1, 0), 16u << 10);
-  EXPECT_EQ(memory.reply_room(1, 16u << 20), 512u);
-  EXPECT_EQ(memory.reply_room(2, 16u << 20), 1u << 20) << "another user has a share of its own";
+  EXPECT_EQ(memory.reply_room({1}, 0), 16u << 10);
+  EXPECT_EQ(memory.reply_room({1}, 16u << 20), 512u);
+  EXPECT_EQ(memory.reply_room({2}, 16u << 20), 1u << 20) << "another user has a share of its own";
   reserved.clear();
-  EXPECT_EQ(memory.reply_room(1, 0), 1u << 20);
+  EXPECT_EQ(memory.reply_room({1}, 0), 1u << 20);
   waiting.clear();
-  EXPECT_EQ(memory.reply_room(1, 0), SIZE_MAX);
+  EXPECT_EQ(memory.reply_room({1}, 0), SIZE_MAX);
   memory.account()->fit_to(0);
-  EXPECT_EQ(memory.reply_room(1, 0), memory.account()->guaranteed());
+  EXPECT_EQ(memory.reply_room({1}, 0), memory.account()->guaranteed());
 }
 
 }  // namespace

@@ -229,7 +229,7 @@ TEST(ConnectionTable, GivesANewUserThePlaceOfASlowUpload) {
   const auto upload_as = [&](const std::string& name) {
     const auto added = connections.emplace_back(table.add([&closed] { ++closed; }, false));
     (void)table.admit_body(added, {"POST", "/", "{"}, std::chrono::hours{1});
-    return !table.claim_share(added, name, user_role::write);
+    return !table.claim_share(added, {name}, user_role::write);
   };
   for (int user = 0; user < 15; ++user) ASSERT_TRUE(upload_as(std::to_string(user)));
   EXPECT_EQ(closed, 0);
@@ -243,13 +243,13 @@ TEST(UserShares, ReserveSlotsForOperatorsAndReuseFreedSlots) {
   user_shares shares{64, "connections"};
   std::vector<user_shares::ticket> held;
   for (int i = 0; i < 20; ++i)
-    while (auto ticket = shares.acquire(std::to_string(i), user_role::write))
+    while (auto ticket = shares.acquire({std::to_string(i)}, user_role::write))
       held.push_back(*ticket);
   EXPECT_EQ(held.size(), 60u);
-  EXPECT_TRUE(shares.acquire("ann", user_role::operate));
-  EXPECT_FALSE(shares.acquire("late", user_role::write));
+  EXPECT_TRUE(shares.acquire({"ann"}, user_role::operate));
+  EXPECT_FALSE(shares.acquire({"late"}, user_role::write));
   held.pop_back();
-  EXPECT_TRUE(shares.acquire("late", user_role::write));
+  EXPECT_TRUE(shares.acquire({"late"}, user_role::write));
 }
 
 TEST(ConnectionMemory, TheVictimsBelongToTheUserWhoHoldsTheMost) {

@@ -1,0 +1,94 @@
+#pragma once
+/// Finds the `allow()` member functions of an entity or a plain actor at compile time.
+///
+/// An allow() that the framework overlooked would let every caller in. Each member of that name
+/// must therefore have one of the two right forms, or the class does not compile.
+
+#include "runtime/core/calls/invocation.hpp"
+#include "runtime/core/calls/principal.hpp"
+
+#include <concepts>
+#include <functional>
+#include <type_traits>
+
+namespace understudy::detail {
+
+/// The base of entities and plain actors, which gives them the default access check.
+struct open_to_all {
+  /// Admits every caller. See entity and actor for how to redeclare this function.
+  bool allow(const principal& /*caller*/) const { return true; }
+};
+
+/// True if the name `allow` in the class `T` is still that of open_to_all.
+template <class T>
+concept inherits_allow = std::same_as<decltype(&T::allow), decltype(&open_to_all::allow)>;
+/// True if `T` is an entity or a plain actor with a member `allow` of its own, in any form.
+template <class T>
+concept declares_allow = std::is_base_of_v<open_to_all, T> && !inherits_allow<T>;
+
+/// True if the framework can call `allow(arguments...)` on a const `T`.
+template <class T, class... Arguments>
+concept has_allow = requires(const T& receiver, const Arguments&... arguments) {
+  { receiver.allow(arguments...) } -> std::same_as<bool>;
+};
+/// True if `allow(arguments...)` can be called on a `T` in any way.
+template <class T, class... Arguments>
+concept may_call_allow = requires(T& receiver, Arguments&... arguments) {
+  receiver.allow(arguments...);
+};
+
+/// Makes the protected overloads of allow() public. Fails to compile if an overload is private.
+template <class T>
+struct with_public_allow : T {
+  using T::allow;
+};
+
+/// Fails to compile unless `T`, which declares allow(), has the overload for all requests.
+template <class T>
+constexpr bool check_general_allow() {
+  static_assert(has_allow<T, principal>,
+                "the name `allow` belongs to the access check: declare a public `bool allow(const "
+                "understudy::principal&) const`, which covers all that has no overload of its "
+                "own, or rename the member");
+  return has_allow<T, principal>;
+}
+
+/// Returns the function for handler_info::allow of a request of the type `Message`, or of a read of
+/// the state if that is void. `with_receiver(run, f)` must call `f(T&)`.
+template <class T, class Message, class WithReceiver>
+std::function<bool(invocation&, const principal&)> access_check(
+    [[maybe_unused]] const WithReceiver& with_receiver) {
+  if constexpr (declares_allow<T>) {
+    if constexpr (check_general_allow<T>())
+      return [with_receiver](invocation& run, const principal& caller) {
+        bool is_allowed = false;
+        with_receiver(run, [&](const T& receiver) {
+          if constexpr (std::is_void_v<Message>)
+            is_allowed = receiver.allow(caller);
+          else if constexpr (has_allow<T, principal, typename Message::Reader>)
+            is_allowed = receiver.allow(caller, run.body.getAs<Message>());
+          else
+            is_allowed = receiver.allow(caller);
+        });
+        return is_allowed;
+      };
+  }
+  return nullptr;
+}
+
+/// Fails to compile if `T` has an overload of allow() for `Message` that access_check() would miss.
+template <class T, class Message>
+constexpr void check_allow_overload() {
+  if constexpr (declares_allow<T> && has_allow<T, principal>) {
+    using reader = typename Message::Reader;
+    using exposed = std::conditional_t<std::is_final_v<T>, T, with_public_allow<T>>;
+    constexpr bool has_overload = may_call_allow<exposed, principal, reader> ||
+                                  may_call_allow<exposed, reader, principal> ||
+                                  may_call_allow<exposed, reader>;
+    static_assert(has_allow<T, principal, reader> || !has_overload,
+                  "the access check for one request type M is a public `bool allow(const "
+                  "understudy::principal&, M::Reader) const`");
+  }
+}
+
+}  // namespace understudy::detail

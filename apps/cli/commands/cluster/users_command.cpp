@@ -45,6 +45,15 @@ std::string rights_text(const user& entry) {
   return entry.may_impersonate ? text + "; may impersonate" : text;
 }
 
+/// Changes the rights of `entry` that `options` name, and no others.
+void change_rights(user& entry, const users_options& options) {
+  entry.role = parse_user_role(options.role).value_or(entry.role);
+  if (options.allows_all_keys || !options.prefixes.empty()) entry.prefixes = options.prefixes;
+  if (options.drops_groups || !options.groups.empty()) entry.groups = options.groups;
+  if (options.grants_impersonation) entry.may_impersonate = true;
+  if (options.withdraws_impersonation) entry.may_impersonate = false;
+}
+
 /// Applies the action of `options` to `users`. Returns the text to print once the file is written.
 result<std::string> change_users(user_table& users, const users_options& options) {
   const auto& name = options.name;
@@ -58,12 +67,7 @@ result<std::string> change_users(user_table& users, const users_options& options
   const auto previous_rights = rights_text(entry);
   auto& hashes = entry.secret_hashes;
   std::string report = "removed the older secret of " + name;
-  if (action == "add" || action == "set") {
-    entry.role = parse_user_role(options.role).value_or(user_role::none);
-    entry.prefixes = options.prefixes;
-    entry.groups = options.groups;
-    entry.may_impersonate = options.may_impersonate;
-  }
+  change_rights(entry, options);
   if (action == "set") {
     report = fmt::format("changed the rights of {}\n  before: {}\n  now:    {}", name,
                          previous_rights, rights_text(entry));
@@ -78,6 +82,21 @@ result<std::string> change_users(user_table& users, const users_options& options
   }
   if (const auto added = users.add(std::move(entry)); !added) return added.error();
   return report;
+}
+
+/// Adds the options that `add` and `set` share.
+void add_rights_options(CLI::App* action, users_options& options) {
+  action->add_option("--role", options.role, "The user's role")
+      ->check(CLI::IsMember({"monitor", "read", "write", "operate"}));
+  auto* prefix =
+      action->add_option("--prefix", options.prefixes, "Limit the user to keys with this prefix")
+          ->allow_extra_args(false);
+  action->add_flag("--all-keys", options.allows_all_keys, "Limit the user to no prefix")
+      ->excludes(prefix);
+  action->add_option("--group", options.groups, "A group that handlers see")
+      ->allow_extra_args(false);
+  action->add_flag("--impersonate", options.grants_impersonation,
+                   "Allow the user to act for any end user and group");
 }
 
 class users_command final : public cli_command {
@@ -161,23 +180,24 @@ CLI::App* add_users_command(command_parser& parser, users_options& options) {
   parser.add_action(command, "list", "Print the users with their rights");
   parser.add_action(command, "export", "Print a users file");
   auto* add = parser.add_action(command, "add", "Add a user, and print the secret");
-  auto* set = parser.add_action(command, "set", "Replace all rights of a user");
+  auto* set = parser.add_action(command, "set", "Change the named rights of a user");
   auto* remove = parser.add_action(command, "remove", "Remove a user");
   auto* rotate = parser.add_action(command, "rotate", "Add a second secret, and print it");
   auto* retire = parser.add_action(command, "retire", "Remove the older of two secrets");
   for (auto* each : {add, set, remove, rotate, retire})
     each->add_option("NAME", options.name, "The name of the user")->required();
-  for (auto* each : {add, set}) {
-    each->add_option("--role", options.role, "The user's role")
-        ->required()
-        ->check(CLI::IsMember({"read", "write", "operate"}));
-    each->add_option("--prefix", options.prefixes, "Limit the user to keys with this prefix")
-        ->allow_extra_args(false);
-    each->add_option("--group", options.groups, "A group that handlers see")
-        ->allow_extra_args(false);
-    each->add_flag("--impersonate", options.may_impersonate,
-                   "Allow the user to act for any end user and group");
-  }
+  add_rights_options(add, options);
+  add->get_option("--role")->required();
+  add_rights_options(set, options);
+  set->add_flag("--no-groups", options.drops_groups, "Take the user out of all groups")
+      ->excludes("--group");
+  set->add_flag("--no-impersonate", options.withdraws_impersonation, "Withdraw --impersonate")
+      ->excludes("--impersonate");
+  parser.require(set, "name a right to change, as with --role or --prefix", [set] {
+    const auto rights = {"--role",      "--prefix",      "--all-keys",      "--group",
+                         "--no-groups", "--impersonate", "--no-impersonate"};
+    return std::ranges::any_of(rights, [set](const char* each) { return set->count(each) > 0; });
+  });
   for (auto* each : {set, remove})
     each->add_flag("--force", options.force, "Allow taking away the last operator");
   for (auto* each : parser.actions_of(command))

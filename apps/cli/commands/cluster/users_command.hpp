@@ -11,12 +11,17 @@ namespace understudy {
 struct users_options {
   std::string action = "list";  ///< One of list, export, add, set, remove, rotate and retire.
   std::string name;
-  std::string role;                   ///< For `add` and `set`: read, write or operate.
-  std::vector<std::string> prefixes;  ///< Empty allows all keys.
-  std::string file;                   ///< The users file to use instead of the cluster's users.
-  bool force = false;               ///< Allows a change after which no user has the role `operate`.
-  std::vector<std::string> groups;  ///< For `add` and `set`: see user::groups.
-  bool may_impersonate = false;     ///< For `add` and `set`: see user::may_impersonate.
+  std::string file;    ///< The users file to use instead of the cluster's users.
+  bool force = false;  ///< Allows a change after which no user has the role `operate`.
+
+  // The rights for `add` and `set`. An empty value or false changes nothing.
+  std::string role;
+  std::vector<std::string> prefixes;
+  bool allows_all_keys = false;
+  std::vector<std::string> groups;
+  bool drops_groups = false;
+  bool grants_impersonation = false;
+  bool withdraws_impersonation = false;
 };
 
 /// Adds and returns the subcommand `users`, whose options are stored in `options`.

@@ -100,7 +100,8 @@ struct guest : us::connection {
   }
   void say(const std::string& text) {
     const auto fill = [&](Say::Builder out) { out.setText(text); };
-    call<Say>(us::ref<room>{place}, fill, {.on_behalf_of = us::principal{name}})
+    // Nobody has checked a guest's name, so a tilde keeps it from passing for a user's.
+    call<Say>(us::ref<room>{place}, fill, {.on_behalf_of = us::principal{"~" + name}})
         .then([this](auto said) {
           if (!said.done()) write("Not confirmed: " + said.error_message() + "\n");
         });

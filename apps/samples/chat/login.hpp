@@ -5,6 +5,7 @@
 #include <understudy/config_reader.hpp>
 
 #include <jwt.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -20,6 +21,9 @@ namespace us = understudy;
 using token_ptr = std::unique_ptr<jwt_t, decltype(&jwt_free)>;
 using std::chrono::system_clock;
 
+/// The name of this service in the claim `aud`.
+inline constexpr const char* audience = "chat";
+
 inline const unsigned char* bytes_of(const std::string& key) {
   return reinterpret_cast<const unsigned char*>(key.data());
 }
@@ -30,11 +34,27 @@ inline std::string sign(const char* name, std::chrono::seconds lifetime, const s
   if (jwt_new(&created) != 0) throw std::bad_alloc{};
   const token_ptr token{created, jwt_free};
   jwt_add_grant(created, "sub", name);
+  jwt_add_grant(created, "aud", audience);
   jwt_add_grant_int(created, "exp", system_clock::to_time_t(system_clock::now() + lifetime));
   jwt_set_alg(created, JWT_ALG_HS256, bytes_of(key), static_cast<int>(key.size()));
   const std::unique_ptr<char, decltype(&std::free)> text{jwt_encode_str(created), std::free};
   if (!text) throw std::bad_alloc{};
   return text.get();
+}
+
+/// Returns true if `token` is meant for this service, and is valid already (RFC 7519, 4.1.3 and
+/// 4.1.5). jwt_decode() checks only the signature.
+inline bool is_usable_here(jwt_t* token) {
+  const std::unique_ptr<char, decltype(&std::free)> text{jwt_get_grants_json(token, nullptr),
+                                                         std::free};
+  if (!text) throw std::bad_alloc{};
+  const auto claims = nlohmann::json::parse(text.get());
+
+  // Iterating over a single name yields that name, as for a list of names.
+  const auto audiences = claims.value("aud", nlohmann::json(audience));
+  if (std::find(audiences.begin(), audiences.end(), audience) == audiences.end()) return false;
+  const auto start = claims.value("nbf", nlohmann::json(0));
+  return start.is_number() && start <= system_clock::to_time_t(system_clock::now());
 }
 
 /// Returns the user of the token `text`. The node checks the time of expiry.
@@ -44,7 +64,7 @@ inline us::principal verify(const std::string& text, const std::string& key) {
   const token_ptr token{decoded, jwt_free};
   // The token names its own algorithm, which may be "none".
   const bool is_signed = error == 0 && jwt_get_alg(decoded) == JWT_ALG_HS256;
-  const char* name = is_signed ? jwt_get_grant(decoded, "sub") : nullptr;
+  const char* name = is_signed && is_usable_here(decoded) ? jwt_get_grant(decoded, "sub") : nullptr;
   if (name == nullptr) throw us::forbidden{"the token is invalid; log in again", "invalid_token"};
   // The clock ends in the year 2262, and some tokens last until 9999.
   const long last = system_clock::to_time_t(system_clock::time_point::max());

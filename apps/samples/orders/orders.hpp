@@ -88,6 +88,17 @@ struct order : us::steps<order, Order> {
                       step{"ship", &order::ship}.as_final()};
   }
 
+  // Anybody may place an order. The customer may cancel it, and a manager decides on it.
+  bool allow(const us::principal& who) const { return is_customer(who); }
+  bool allow(const us::principal&, Place::Reader) const { return true; }
+  bool allow(const us::principal& who, Decide::Reader) const {
+    return who.is_in("managers") && !is_customer(who);
+  }
+  // A visitor's name is empty, and so is the customer of an order that does not exist.
+  bool is_customer(const us::principal& who) const {
+    return !who.name.empty() && who.name == read().getCustomer().cStr();
+  }
+
   void on(Place::Reader place, us::responder<Placed> client) {
     if (exists()) throw us::rejected{"the order exists"};
     if (place.getSku().size() == 0) throw us::rejected{"the SKU must not be empty"};
@@ -100,7 +111,6 @@ struct order : us::steps<order, Order> {
     start_steps();
   }
   void on(Cancel::Reader) {
-    if (caller().name != read().getCustomer().cStr()) throw us::forbidden{};
     fail("the customer has cancelled the order");  // Rejects the request once "ship" has started.
   }
 
@@ -117,8 +127,6 @@ struct order : us::steps<order, Order> {
   }
   void on(Decide::Reader decide) {
     require_step("approve");
-    if (const auto name = caller().name; !name.empty() && name == read().getCustomer().cStr())
-      throw us::forbidden{"customers cannot decide on their own orders"};
     if (decide.getApprove())
       next();
     else

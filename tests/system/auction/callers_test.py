@@ -54,7 +54,7 @@ with Cluster(sys.argv[1], 'profile = "lan"\nusers = "users.toml"\nanonymous = "w
     check((bid("web", 2, "Žofie", "k"), leader()), (DONE, "Žofie"), "a bid for an end user")
     check((bid("web", 3, "bob", "k"), leader()), (DONE, "bob"), "the same key for another end user")
     check((bid("web", 2, "Žofie", "k"), leader()), (DONE, "bob"), "a retry")
-    check(call("web", "bank:lot/Open", {"lastsMs": 1}, "admin"), REFUSED, "a key outside the prefix of the backend")
+    check(call("web", "bank:lot/Open", {"lastsMs": 1}, "ann"), REFUSED, "a key outside the prefix of the backend")
 
     # A browser adds a cached password to the requests of any page.
     for login, expected in (("Basic " + base64.b64encode(f"shop:{secrets['shop']}".encode()).decode(), 403), (f"Bearer {secrets['shop']}", 422)):

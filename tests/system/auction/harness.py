@@ -13,7 +13,7 @@ class AuctionHouse(Cluster):
     """The nodes a, b and c. While node a is up, its priority makes it the leader of every partition."""
 
     def __init__(self, program):
-        super().__init__(program, 'profile = "lan"\n[service.house]\nreplication = "leader-follower"\npartitions = 4',
+        super().__init__(program, 'profile = "lan"\n[service.house]\nreplication = "leader-follower"\npartitions = 4\n[demo]\ntrust_names = true',
                          node_settings={"a": "priority = 2", "b": "priority = 1", "c": "priority = 1"}, http_port=True)
 
     def leads_all_partitions(self, name):
@@ -24,7 +24,7 @@ class AuctionHouse(Cluster):
         """Reads an entity, or sends `body`, through node b. Returns the status and the JSON once the outcome is known."""
         method, headers = ("GET", {}) if body is None else ("POST", {"Idempotency-Key": str(uuid.uuid4())})
         if caller:
-            headers["Understudy-Caller"] = caller
+            headers["Bidder"] = caller
 
         def attempt():
             status, reply = request(self.http_ports["b"], method, "/api/v1/services/house/" + path, body, headers)

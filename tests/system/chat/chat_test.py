@@ -42,7 +42,10 @@ def check_tokens(cluster):
         return status, reply.get("code")
 
     claims = {"sub": "eve", "exp": int(time.time()) + 3600}
-    assert announce(token_of(claims)) == (200, None)
+    for further in ({}, {"aud": "chat"}, {"aud": ["shop", "chat"]}, {"nbf": 1}):
+        assert announce(token_of(claims | further)) == (200, None), further
+    for further in ({"aud": "shop"}, {"aud": ["shop"]}, {"aud": []}, {"nbf": claims["exp"]}, {"nbf": claims["exp"] + 0.5}, {"nbf": "1"}):
+        assert announce(token_of(claims | further)) == (403, "invalid_token"), further
     for forged in (token_of(claims, key=KEY.upper()), token_of(claims, algorithm="none"), token_of({"exp": claims["exp"]}), "x"):
         assert announce(forged) == (403, "invalid_token"), forged
     for expired in (token_of({"sub": "eve", "exp": 1}), token_of({"sub": "eve"})):

@@ -28,7 +28,7 @@ class Guest:
     def say(self, text, ahead=()):
         """Posts `ahead` and then `text`. Returns "" once the room has shown `text`, and otherwise the node's error."""
         self.socket.sendall("\n".join([*ahead, text, ""]).encode())
-        while (line := self.read()) != "ann: " + text:
+        while (line := self.read()) != "~ann: " + text:
             if line.startswith("Not confirmed"):
                 return line
         return ""

@@ -53,7 +53,7 @@ class OnLoopback(unittest.TestCase):
             writer, late = cluster.post("a", "hall", "first"), cluster.guest("a", "hall")
             posts = [f"{i:04}" * 1000 for i in range(2000)]
             writer.say_many(posts)
-            self.assertEqual([late.read() for _ in range(len(posts) + 1)][1:], ["ann: " + each for each in posts])
+            self.assertEqual([late.read() for _ in range(len(posts) + 1)][1:], ["~ann: " + each for each in posts])
             with cluster.connect("a") as cleartext:
                 cleartext.sendall(b"hall ann\n")
                 self.assertNotIn(b"Enter", cleartext.makefile("rb").read())
@@ -123,7 +123,7 @@ class InNamespaces(unittest.TestCase):
             hosts.wait_until("a healthy cluster", lambda: hosts.verdict() == "healthy")
             hosts.kill(hosts.wait_until("a holder", hosts.holders)[0])
             hosts.post("a", "hall", "after", timeout_s=2)
-            self.assertEqual(hosts.wait_until("the room", lambda: hosts.guest("a", "hall", timeout_s=2).read()), "ann: before")
+            self.assertEqual(hosts.wait_until("the room", lambda: hosts.guest("a", "hall", timeout_s=2).read()), "~ann: before")
 
 
 if __name__ == "__main__":

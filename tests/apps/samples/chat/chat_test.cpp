@@ -23,7 +23,7 @@ std::vector<std::string> posts_in(const std::string& text) {
   std::vector<std::string> posts;
   std::istringstream lines{text.substr(0, text.rfind('\n') + 1)};
   for (std::string line; std::getline(lines, line);)
-    if (line.starts_with("ann: ")) posts.push_back(line);
+    if (line.starts_with("~ann: ")) posts.push_back(line);
   return posts;
 }
 

@@ -29,8 +29,13 @@ TEST(Order, ReturnsTheStockIfNobodyApprovesInTime) {
   stock.expect<Reserve>().reply();
   EXPECT_EQ(it.current_step(), "approve");
   it.probe(us::ref<screener>{}).expect<Screen>().reply();
-  EXPECT_EQ(it.call<Decide>([](auto decide) { decide.setApprove(true); }).reason(),
-            us::message::Reason::FORBIDDEN);
+  // Neither the customer, although she is a manager, nor a stranger, nor a visitor may decide.
+  for (const auto& who :
+       {us::principal{"ann", {"managers"}}, us::principal{"bob"}, us::principal{}}) {
+    const auto decided =
+        it.as(who.name, who.groups).call<Decide>([](auto decide) { decide.setApprove(true); });
+    EXPECT_EQ(decided.reason(), us::message::Reason::FORBIDDEN) << who.name;
+  }
   it.advance(24h);
   EXPECT_FALSE(placed.completed());
   stock.expect<Restock>().reply();

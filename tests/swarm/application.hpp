@@ -64,6 +64,8 @@ std::string find_tag(std::string_view request);
 /// Replies with the sum of its shares, so that the checks of counters cover counters in a map.
 struct tally : entity<Tally> {
   using requests = list<Add, Get>;
+  /// Refuses visitors and eve. The program's own calls have no name either, and must pass.
+  bool allow(const principal& who) const { return !who.name.empty() && who.name != "eve"; }
   void on(Add::Reader add, Total::Builder out);
   void on(Get::Reader get, Total::Builder out) const;
 };

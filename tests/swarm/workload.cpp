@@ -155,7 +155,7 @@ names workload::kinds(const cluster_config& config, bool spans_absence) {
 names workload::habits() {
   return {"rejections", "exceptions",   "slow_handlers", "retries",    "levels",
           "sessions",   "large_values", "hot_key",       "read_backs", "aimed",
-          "timeouts",   "end_users",    "parallel"};
+          "timeouts",   "end_users",    "parallel",      "intruders"};
 }
 
 workload::workload(deployment& cluster, const scenario& plan, client_record& record)
@@ -334,8 +334,32 @@ void workload::track_job(const request& sent, const call_result<Reply>& call) {
 
 // -- The kinds of requests
 
+/// Sends a request or a read that the tally's allow() refuses. The audit would find an addition.
+void workload::intrude(const std::string& key, const request& beside) {
+  const submit_options options{
+      .idempotency_key = random_.bernoulli(0.5) ? beside.id : 0,
+      .on_behalf_of = principal{one_of<std::string>(random_, {"", "eve"})}};
+  const auto expect_refusal = [this](const auto& ended) {
+    --record_.pending;
+    if (ended.done())
+      cluster_.world().after({},
+                             [this] { cluster_.world().fail("an intruder has passed allow()"); });
+  };
+
+  auto& client = cluster_.client(beside.node);
+  ++record_.pending;
+  if (random_.bernoulli(0.5))
+    client
+        .call<Add>(
+            ref<tally>{key}, [](auto add) { add.setAmount(-1); }, options)
+        .then(expect_refusal);
+  else
+    client.read(ref<tally>{key}, {.on_behalf_of = options.on_behalf_of}).then(expect_refusal);
+}
+
 void workload::send_tally(request next) {
   const auto key = tally_key(next.of->group);
+  if (next.of->group == "shop" && shows("intruders", 0.2)) intrude(key, next);
   send_tally_to(key, random_.bernoulli(0.4), std::move(next));
 }
 

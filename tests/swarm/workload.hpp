@@ -118,6 +118,7 @@ class workload {
   void track_job(const request& sent, const call_result<Reply>& call);
 
   void send_later(duration delay, request next, const std::function<void(const request&)>& send);
+  void intrude(const std::string& key, const request& beside);
   void send_tally(request next);
   void send_tally_to(const std::string& key, bool is_read, request next);
   void attempt_tally(const request& next, const std::string& key, tally_operation started);

@@ -4,6 +4,7 @@
 #include <understudy/caller.hpp>
 
 #include "actors/client/gateway.hpp"
+#include "runtime/caf/post.hpp"
 #include "runtime/simulation/sim_node.hpp"
 
 namespace understudy::test {

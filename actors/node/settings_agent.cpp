@@ -461,7 +461,7 @@ class settings_agent final : public node_actor {
     const auto view = node().view();
     const bool has_values =
         assessed_version_ == view->version && stored_settings_ != view->settings.text;
-    if (!has_values || !has_started() || plan().source != settings_source::stored) return;
+    if (!has_values || !has_started() || settings().runs_unstored_file()) return;
 
     const auto on_reports = [this, self = handle(), view](const auto& cluster) {
       if (are_all_upgraded(*cluster, *view))
@@ -559,7 +559,7 @@ class settings_agent final : public node_actor {
   bool has_settled_ = false;  ///< True once the node has been at rest, or has reported a problem.
   bool is_restarting_ = false;
 
-  std::string reported_edit_;
+  std::optional<std::string> reported_edit_;
   access_texts stored_files_;
   bool is_storing_files_ = false;
 

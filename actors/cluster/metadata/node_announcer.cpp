@@ -141,8 +141,8 @@ class node_announcer final : public node_actor {
     }
     if (!cluster_->users.empty() && !origin_of(*cluster_).file_users.empty() &&
         origin_of(*cluster_).file_users != shared->users.text)
-      report("uses the cluster's users, and ignores " + cluster_->users +
-             ", which differs; change users with the command `users`");
+      report("uses the cluster's users, from which " + cluster_->users +
+             " differs; change users with the command `users`");
   }
 
   /// Sends `updateNode` if the node's entry in the view, `known`, differs from its configuration.

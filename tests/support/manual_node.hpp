@@ -39,6 +39,7 @@ class manual_clock final : public clock {
 class fixed_random final : public random_source {
  public:
   std::uint64_t next() override { return value; }
+  std::uint64_t secret() override { return next(); }
   std::uint64_t value = 0;
 };
 

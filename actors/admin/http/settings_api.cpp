@@ -120,7 +120,7 @@ void replace_users(const routed_request& call) {
   if (!text) return call.reply.send(conflict_response(text.error()));
 
   const auto is_monitor = [](const auto& each) { return each.second.role == user_role::monitor; };
-  commit_text(call, std::ranges::any_of(table->users(), is_monitor),
+  commit_text(call, std::ranges::any_of((*table).users(), is_monitor),
               [next = versioned_text{*text, current->version}](auto command) {
                 write_text(next, command.initUpdateShared().initUsers());
               });

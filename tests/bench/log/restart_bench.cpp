@@ -28,6 +28,7 @@ class no_log final : public log_sink {
 class counted final : public random_source {
  public:
   std::uint64_t next() override { return ++count_; }
+  std::uint64_t secret() override { return next(); }
 
  private:
   std::uint64_t count_ = 0;

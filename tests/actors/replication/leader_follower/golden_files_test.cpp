@@ -28,6 +28,7 @@ class no_lines final : public log_sink {
 class odd_numbers final : public random_source {
  public:
   std::uint64_t next() override { return last_ += 2; }
+  std::uint64_t secret() override { return next(); }
 
  private:
   std::uint64_t last_ = 1;

@@ -37,6 +37,7 @@ class event_recorder final : public log_sink {
 class numbers final : public random_source {
  public:
   std::uint64_t next() override { return last_ += 2; }
+  std::uint64_t secret() override { return next(); }
 
  private:
   std::uint64_t last_ = 1;

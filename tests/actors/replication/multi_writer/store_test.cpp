@@ -19,6 +19,7 @@ class seeded_random final : public random_source {
  public:
   explicit seeded_random(std::uint64_t seed) : numbers_(seed) {}
   std::uint64_t next() override { return numbers_(); }
+  std::uint64_t secret() override { return next(); }
 
  private:
   std::mt19937_64 numbers_;

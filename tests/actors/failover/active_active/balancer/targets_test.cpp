@@ -15,6 +15,7 @@ constexpr time_point targets_start{1h};
 class deterministic_random final : public random_source {
  public:
   std::uint64_t next() override { return (value_ += 0x9e3779b97f4a7c15) >> 7; }
+  std::uint64_t secret() override { return next(); }
 
  private:
   std::uint64_t value_ = 0;

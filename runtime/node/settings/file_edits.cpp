@@ -136,7 +136,8 @@ word_list steps_to_narrow(const user& granted, const user& wanted) {
   auto options = std::string{" --role "} + name_of(wanted.role);
   for (const auto& each : wanted.prefixes) options += " --prefix=" + shell_word(each);
   for (const auto& each : wanted.groups) options += " --group=" + shell_word(each);
-  if (wanted.may_impersonate) options += " --impersonate";
+  if (wanted.groups.empty() && !granted.groups.empty()) options += " --no-groups";
+  if (wanted.may_impersonate != granted.may_impersonate) options += " --no-impersonate";
   steps.push_back(users_step("set", granted.name, options));
   return steps;
 }
@@ -213,6 +214,19 @@ void add_new_logins(user_table& granted, const user_table& before, const user_ta
   }
 }
 
+/// Returns the step that gives the cluster an operator, if it needs one before the other steps.
+/// `granted` has the logins of add_new_logins().
+std::optional<std::string> step_for_operator(const user_table& granted, bool adds_users) {
+  if (!granted.has_operator())
+    return "run `users add NAME --role operate` at another node, or with `--data DIR` while this "
+           "node is stopped";
+  // `settings apply` brings the users of a file that newly asks for logins.
+  if (adds_users) return std::nullopt;
+  const auto first = std::ranges::find(granted.users(), user_role::operate,
+                                       [](const auto& each) { return each.second.role; });
+  return users_step("add", first->first, " --role operate");
+}
+
 }  // namespace
 
 edited_access apply_file_edit(const file_edit& edit, const access_texts& cluster,
@@ -240,16 +254,16 @@ edited_access apply_file_edit(const file_edit& edit, const access_texts& cluster
   // The operator must be able to log in for the steps.
   const bool locks_out =
       out.is_stricter() && out.rules.anonymous != user_role::operate && !can_operate(*granted);
+  const bool lacks_operator = locks_out && !granted->has_operator();
   if (locks_out) add_new_logins(*granted, before, after);
   if (!locks_out && is_file_valid) out.settled.users = settled.to_toml();
   if (out.is_stricter()) out.users = granted->to_toml();
 
+  if (lacks_operator)
+    if (auto step = step_for_operator(*granted, is_listed(out.stricter_keys, "users")))
+      out.steps.insert(out.steps.begin(), std::move(*step));
   if (!is_file_valid && out.is_stricter())
     out.steps = {"correct the users file, which is invalid, and restart the node"};
-  else if (locks_out && !granted->has_operator())
-    out.steps.insert(out.steps.begin(),
-                     "run `users add NAME --role operate` at another node, or with `--data DIR` "
-                     "while this node is stopped");
   return out;
 }
 

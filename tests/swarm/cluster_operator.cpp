@@ -114,6 +114,7 @@ const std::map<std::string, void (cluster_operator::*)()>& cluster_operator::tab
       {"backup", &self::back_up},
       {"recover", &self::recover},
       {"change_file", &self::change_file},
+      {"tighten_files", &self::tighten_files},
       {"grow_file", &self::grow_file},
       {"upgrade", &self::upgrade},
       {"delete_service", &self::delete_service}};
@@ -478,6 +479,40 @@ void cluster_operator::change_file() {
   choices draw{random_.next()};
   draw_node(file, draw, name);
   cluster_.note(fmt::format("operator: the table of {} is {}", name, file.nodes.at(name)));
+  restart(name);
+}
+
+/// Makes the files of one node ask for logins, or drop their operator, and then reverts that edit.
+void cluster_operator::tighten_files() {
+  if (cluster_.view()->is_provisional) return;  // The founders need equal files.
+  const auto name = any_member();
+  auto& host = cluster_.machines.at(name);
+  const auto before = host;
+  const bool adds_users = host.file.shared["cluster"].try_emplace("users", "'users.toml'").second;
+  if (!adds_users) host.edited_users = user_table{}.to_toml();
+  host.applies_settings = false;
+  cluster_.note("operator: the files of " + name + " withdraw rights");
+
+  for (auto restarts = random_.between(1, 2); restarts > 0; --restarts) {
+    restart(name);
+    await_readiness(name);
+    auto& node = cluster_.world().node(name);
+    if (!node.running() || !node.context()->access.settings->current()->access) continue;
+
+    // A node that has lost the record of its earlier files may see no edit.
+    const auto& edit = node.context()->access.settings->plan().edit;
+    const auto users = node.context()->access.users->current();
+    const bool asks_for_logins = adds_users && edit.before.settings != edit.after.settings;
+    if (asks_for_logins && (!users || !users->restricts_anonymous()))
+      cluster_.world().fail(name + " ignores a file that asks for logins");
+    const bool drops_root = !adds_users && edit.before.users == first_users();
+    if (drops_root && users && users->users().contains("root"))
+      cluster_.world().fail(name + " admits a user whom its file has dropped");
+  }
+
+  host.file = before.file;
+  host.edited_users.clear();
+  host.applies_settings = before.applies_settings;
   restart(name);
 }
 

@@ -63,6 +63,7 @@ class cluster_operator {
   void back_up();
   void recover();
   void change_file();
+  void tighten_files();
   void grow_file();
   void upgrade();
   void delete_service();

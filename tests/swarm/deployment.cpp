@@ -232,6 +232,8 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   if (!is_foreign) record_losses_at_start(host);
   auto listed = *machines.at(node->name).file.parse();
   if (!listed.users.empty()) edit_origin(listed).file_users = first_users();
+  if (const auto& edited = machines.at(node->name).edited_users; !edited.empty())
+    edit_origin(listed).file_users = edited;
   auto application = make_application(listed, outside);
   add_plain_actors(application, listed, is_foreign ? foreign_actors_ : actors);
   run_options options;

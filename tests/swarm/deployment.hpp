@@ -40,6 +40,7 @@ struct machine {
   bool is_lost = false;                     ///< True if the machine never starts again.
   std::string accepted_schema_change = {};  ///< The option `--accept-schema-change`.
   bool applies_settings = false;            ///< The option `--apply-settings`.
+  std::string edited_users = {};            ///< The users file, unless it has first_users().
 
   /// docs/operate/deploy.md: with `auto_init`, an empty node that knows no other node is a new
   /// cluster.

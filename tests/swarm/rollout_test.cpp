@@ -250,7 +250,7 @@ TEST_F(RolloutOfUsers, NeverServesTheNewPortUnderTheOldRules) {
   node("a").start();
   const auto is_open = [this] { return node("a").running() && lets_strangers_in(); };
   EXPECT_FALSE(cluster_->world().run_until(is_open, 10s)) << "without a majority";
-  EXPECT_TRUE(node("a").context()->access.users->current()->is_pending());
+  EXPECT_TRUE(node("a").context()->access.users->current()->has_operator()) << "from the file";
 
   for (const auto* name : {"b", "c"}) node(name).start();
   EXPECT_FALSE(cluster_->world().run_until(is_open, 10s));

@@ -75,6 +75,9 @@ understudy_test_run(postgres_export LABEL cluster COST 30
 understudy_test_run(release_checks LABEL cluster COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/upgrade/releases_test.py $<TARGET_FILE:releases>)
 set(operator ${CMAKE_CURRENT_SOURCE_DIR}/operator)
 understudy_test_run(bad_values LABEL cluster COMMAND ${operator}/bad_value_test.py $<TARGET_FILE:configured>)
+understudy_test_run(planted_secret LABEL cluster COST 45
+                    COMMAND ${operator}/secrets_test.py $<TARGET_FILE:chat> $<TARGET_FILE:configured>)
+understudy_test_run(stricter_files LABEL cluster COST 15 COMMAND ${operator}/stricter_files_test.py $<TARGET_FILE:kv>)
 understudy_test_run(operator_options LABEL cluster COMMAND ${operator}/options_test.py $<TARGET_FILE:orders> $<TARGET_FILE:guard>)
 understudy_test_run(operator_overload LABEL unit COMMAND ${operator}/overload_test.py $<TARGET_FILE:orders>)
 understudy_test_run(http_threads LABEL cluster COST 20 COMMAND ${operator}/http_threads_test.py $<TARGET_FILE:orders>)

@@ -1,6 +1,7 @@
 // Counters whose program has a table of its own, [store], with values that are valid, but with
 // which the program cannot start:
 // - `database` names a file that the factory opens.
+// - `log` may have variables. The factory refuses any value, and quotes it.
 // - With `workers = 0`, the start() of an actor crashes. With -1 it throws, and with 10 it never
 //   ends.
 //
@@ -19,6 +20,7 @@ namespace {
 struct store_settings {
   std::string database;
   std::int64_t workers = 1;
+  std::string log = {};
 };
 store_settings settings;
 const bool is_bad_release = std::getenv("UNDERSTUDY_TEST_BAD_RELEASE") != nullptr;
@@ -26,8 +28,9 @@ const bool is_bad_release = std::getenv("UNDERSTUDY_TEST_BAD_RELEASE") != nullpt
 void read_store(const understudy::toml_reader& file, const understudy::cluster_config&) {
   const auto table = file.table("store");
   if (!table) return;
-  table->allow_only({"database", "workers"});
+  table->allow_only({"database", "workers", "log"});
   settings = {table->string_or("database", ""), table->integer_or("workers", -1, 10, 1)};
+  settings.log = table->with_variables().string_or("log", "");
 }
 
 struct pool : understudy::actor {
@@ -42,6 +45,7 @@ struct pool : understudy::actor {
 understudy::app make_app() {
   if (!settings.database.empty() && !std::ifstream{settings.database})
     throw std::runtime_error{"cannot open " + settings.database};
+  if (!settings.log.empty()) throw std::runtime_error{"cannot write " + settings.log};
   return {.name = "configured",
           .services = {record_counter_service()},
           .actors = {understudy::on_each_node<pool>("pool")},

@@ -2,11 +2,23 @@
 
 import os
 import pathlib
+import re
 import subprocess
 import sys
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
 from cluster import PATIENCE_S, Cluster
+
+
+def actions_of(program, words=()):
+    """Yields the words of each action, and a dictionary that tells whether each of its options takes a value."""
+    text = subprocess.run([program, *words, "--help"], stdout=subprocess.PIPE, text=True, check=True).stdout
+    if listed := re.search(r"^subcommands:\n(.*?)(\n\n|\Z)", text, re.I | re.M | re.S):
+        for name in re.findall(r"^  ([a-z-]+)", listed[1], re.M):
+            yield from actions_of(program, (*words, name))
+    else:
+        options = re.findall(r"^ {2,10}(?:-\w, *)?(--[a-z-]+)( (?:TEXT|U?INT))?", text, re.M)
+        yield words, {name: bool(kind) for name, kind in options if name != "--help"}
 
 
 class SecureCluster(Cluster):

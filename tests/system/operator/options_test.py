@@ -7,7 +7,6 @@ Usage: options_test.py PROGRAM GUARD
 import itertools
 import os
 import pathlib
-import re
 import select
 import socket
 import subprocess
@@ -15,18 +14,10 @@ import sys
 import tempfile
 import unittest
 
+sys.dont_write_bytecode = True
+from harness import actions_of
+
 PROGRAM, GUARD = map(os.path.abspath, sys.argv[1:3])
-
-
-def actions_of(program, words=()):
-    """Yields the words of each action, and a dictionary that tells whether each of its options takes a value."""
-    text = subprocess.run([program, *words, "--help"], stdout=subprocess.PIPE, text=True, check=True).stdout
-    if listed := re.search(r"^subcommands:\n(.*?)(\n\n|\Z)", text, re.I | re.M | re.S):
-        for name in re.findall(r"^  ([a-z-]+)", listed[1], re.M):
-            yield from actions_of(program, (*words, name))
-    else:
-        options = re.findall(r"^ {2,10}(?:-\w, *)?(--[a-z-]+)( (?:TEXT|U?INT))?", text, re.M)
-        yield words, {name: bool(kind) for name, kind in options if name != "--help"}
 
 
 class Options(unittest.TestCase):

@@ -143,6 +143,17 @@ class Settings(unittest.TestCase):
             self.assertIn("b has not opened the new address of redis", cluster.output("b"))
             self.assertRaises(OSError, socket.create_connection, ("127.0.0.1", 6379))
 
+    def test_a_node_whose_file_drops_insecure_serves_no_plain_text(self):
+        with Cluster(PROGRAM, SETTINGS, redis=True) as cluster:
+            plain = cluster.config.read_text().replace('redis = "127.0.0.1', 'redis = "0.0.0.0')
+            restart(cluster, "abc", plain)
+            cluster.wait_until_ready()
+            cluster.kill("a")
+            cluster.config.write_text(plain.replace("insecure = true", ""))
+            cluster.start("a")
+            cluster.wait_until("the finding", lambda: "edit_not_applied" in str(cluster.overview("b")))
+            self.assertEqual([redis(cluster, node, "SET", "k", "1") == "OK" for node in "ab"], [False, True])
+
     def test_further_processes_outlast_a_typing_error(self):
         with Cluster(PROGRAM, SETTINGS, "a", ports_per_address=2) as cluster:
             cluster.start("a", "--apply-settings", "--processes=2")

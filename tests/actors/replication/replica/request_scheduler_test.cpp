@@ -160,7 +160,7 @@ TEST_F(RequestScheduler, GivesAUserWithManyFlowsNoMoreTurns) {
     submit({.count = 4, .handler_ms = 40, .user = 1, .flow = flow});
   run_for(200ms);
   const auto sent_at = node_.now();
-  const auto sequence = submit({.holder = {2}});
+  const auto sequence = submit({.user = 2});
   run_for(200ms);
   EXPECT_LT(outcome_of(sequence).at - sent_at, 100ms);
 }

@@ -224,7 +224,8 @@ std::string cut_rejection_text(std::string_view text, std::size_t size) {
 }
 
 rejection rejection_from_exception() {
-  // Rethrow to find the type. Derived types come before their bases.
+  // Rethrow to find the type. Derived types come before their bases. A text that the handler has
+  // addressed to its caller stays as it is: concealing would confirm a caller's guess of a secret.
   try {
     throw;
   } catch (const state_failure&) {
@@ -242,11 +243,11 @@ rejection rejection_from_exception() {
   } catch (const inner_rejection& e) {
     return {e.reason, cut_rejection_text(e.what()), e.code()};
   } catch (const unavailable& e) {
-    return {message::Reason::UNAVAILABLE, cut_rejection_text(conceal_secrets(e.what()))};
+    return {message::Reason::UNAVAILABLE, cut_rejection_text(e.what())};
   } catch (const forbidden& e) {
     return {message::Reason::FORBIDDEN, cut_rejection_text(e.what()), e.code()};
   } catch (const rejected& e) {
-    return {message::Reason::FAILED, cut_rejection_text(conceal_secrets(e.what())), e.code()};
+    return {message::Reason::FAILED, cut_rejection_text(e.what()), e.code()};
   } catch (const std::exception& e) {
     return {message::Reason::INTERNAL_ERROR, cut_rejection_text(conceal_secrets(e.what()))};
   } catch (...) {

@@ -22,6 +22,7 @@
 #include "actors/application/entity/attempt_trace.hpp"
 #include "runtime/core/calls/actor_options.hpp"
 #include "runtime/core/calls/call_transport.hpp"
+#include "runtime/core/config/variables.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/work/outbox.hpp"
@@ -148,7 +149,8 @@ struct effect_runner::attempt {
   void conclude_after_exception(const node_context& node, const std::string& text) {
     // A handler that was asked to stop is expected to throw.
     if (!stop.stop_requested())
-      node.ports.observer->on_exception(std::string{"the handler "} + handler->label, text);
+      node.ports.observer->on_exception(std::string{"the handler "} + handler->label,
+                                        conceal_secrets(text));
     conclude(result_kind::retry, text);
   }
 
@@ -156,7 +158,8 @@ struct effect_runner::attempt {
     // Only a rejection promises that the handler has done nothing.
     may_have_acted |= kind != result_kind::rejected;
     result = kind;
-    content = std::move(text);
+    // A failure is stored and shown to operators, and often quotes a URL or an outside response.
+    content = kind == result_kind::done ? std::move(text) : conceal_secrets(std::move(text));
   }
 };
 

@@ -15,6 +15,7 @@
 #include "actors/application/singleton/keys.hpp"
 #include "actors/client/service_client.hpp"
 #include "actors/failover/active_passive/roles.hpp"
+#include "runtime/core/config/variables.hpp"
 #include "runtime/core/printable.hpp"
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/service/execute.hpp"
@@ -136,7 +137,7 @@ void manager::start_instance(start_reason reason, node_id from) {
     instance_ = spawn_instance(system(), shared_node(), singleton_,
                                {reason, from, activation_->epoch, lease_}, config_.heartbeat);
   } catch (const std::exception& e) {
-    return on_construction_failed(e.what());
+    return on_construction_failed(conceal_secrets(e.what()));
   } catch (...) {
     return on_construction_failed("unknown exception");
   }

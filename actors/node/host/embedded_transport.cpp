@@ -16,6 +16,7 @@
 #include "actors/admin/status/readiness.hpp"
 #include "actors/application/plain/actor_transport.hpp"
 #include "actors/client/subscription.hpp"
+#include "runtime/core/config/variables.hpp"
 
 #include <caf/actor_system.hpp>
 #include <capnp/dynamic.h>
@@ -406,7 +407,7 @@ void embedded_transport::complete(numbered_outcomes& outcomes) {
 void embedded_transport::run_guarded(const std::function<void()>& callback) const try {
   callback();
 } catch (const std::exception& e) {
-  log_error_(std::string{"a callback has thrown an exception: "} + e.what());
+  log_error_("a callback has thrown an exception: " + conceal_secrets(e.what()));
 } catch (...) {
   log_error_("a callback has thrown an exception");
 }

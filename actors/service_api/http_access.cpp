@@ -37,7 +37,7 @@ http_access::http_access(const node_context& node, const http_request& request)
       peer_(request.peer),
       port_(request.port),
       kind_(kind_of(node, request)),
-      holder_(share_holder_of(request).id()),
+      holder_(share_holder_of(request).id(node.identity->id())),
       may_be_anonymous_(request.may_be_anonymous),
       is_public_(is_from_public(request)) {}
 

@@ -163,8 +163,10 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
       post(caf::actor_cast<caf::actor>(to), task{[result, ended] { result->complete(ended); }});
     };
     execute_request request{type, body, complete, {.timeout = timeout}};
-    request.options.on_behalf_of = caller;
-    if (caller) request.flow.holder.end_user = share_id::end_user_of(caller->name);
+    if (caller) {
+      request.options.on_behalf_of = *caller;
+      request.flow.holder.end_user = share_id::end_user_of(caller->name, {});
+    }
     if (!origin.send_id.empty()) request.send = std::make_shared<const request_origin>(origin);
     start_actor_call(proxy, receiver_.name, std::move(request));
   };

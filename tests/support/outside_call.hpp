@@ -29,7 +29,7 @@ struct outside_call {
                             .body = std::make_shared<capnp::MallocMessageBuilder>(16),
                             .callback = [open](call_outcome ended) { open->complete(ended); },
                             .options = options,
-                            .flow = {.holder = share_holder{user, end_user}.id(),
+                            .flow = {.holder = share_holder{user, end_user}.id({}),
                                      .caller = id,
                                      .sender = sender_id_of(user, {})},
                             .node = host};

@@ -120,10 +120,10 @@ void accept_visitor(detail::call_request& request) {
 }
 
 /// Returns the share_id::end_user of `request`, which is 0 if the program acts on its own behalf.
-std::uint32_t end_user_of(const detail::call_request& request) {
+std::uint32_t end_user_of(const node_context& node, const detail::call_request& request) {
   if (request.is_for_visitor) return share_id::visitors;
   const auto& caller = request.options.on_behalf_of;
-  return caller ? share_id::end_user_of(caller->name) : 0;
+  return caller ? share_id::end_user_of(caller->name, node.identity->id()) : 0;
 }
 
 /// Returns against whom a crash in the receiver of a call counts: the call's end user, or else the
@@ -337,7 +337,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
   const auto timeout = request.options.timeout;
   detail::check_timeout(timeout);
   const auto sender = sender_of_call(request.options);
-  const auto end_user = end_user_of(request);
+  const auto end_user = end_user_of(host_.node(), request);
 
   // A record-level request goes to the gateway of its service as it is.
   if (request.to.receiver_class == nullptr) {
@@ -440,7 +440,7 @@ void actor_transport::subscribe(detail::call_request read,
                                 std::shared_ptr<subscription> watcher) try {
   const auto of = locate_receiver(host_.node(), read.to);
   watcher->sender = sender_of_call(read.options);
-  const auto end_user = end_user_of(read);
+  const auto end_user = end_user_of(host_.node(), read);
   watcher->end_user = end_user;
   watcher->is_from_program = end_user == 0;
   auto invoke = invoke_of(read, *of.info, take_caller(read.options), end_user);

@@ -1,7 +1,5 @@
 #include "runtime/core/users/share_holder.hpp"
 
-#include "messages/ids.hpp"
-
 #include <algorithm>
 
 namespace understudy {
@@ -10,9 +8,10 @@ std::uint32_t share_id::user_of(std::string_view name) {
   return static_cast<std::uint32_t>(actor_key_of(name).value) | 1;
 }
 
-std::uint32_t share_id::end_user_of(std::string_view name) {
+std::uint32_t share_id::end_user_of(std::string_view name, cluster_id cluster) {
   if (name.empty()) return visitors;
-  const auto hash = actor_key_of(name).value % (end_user_mask - visitors);
+  const auto hash =
+      actor_key_of(std::to_string(cluster.value).append(name)).value % (end_user_mask - visitors);
   return visitors + 1 + static_cast<std::uint32_t>(hash);
 }
 
@@ -24,8 +23,8 @@ std::string share_holder::name() const {
   return user.empty() ? own : user + " " + own;
 }
 
-share_id share_holder::id() const {
-  return {share_id::user_of(user), end_user ? share_id::end_user_of(*end_user) : 0};
+share_id share_holder::id(cluster_id cluster) const {
+  return {share_id::user_of(user), end_user ? share_id::end_user_of(*end_user, cluster) : 0};
 }
 
 std::size_t room_in_share(std::size_t user_share, share_usage held, bool is_end_user) {

@@ -8,6 +8,8 @@
 /// The end users whom the program identifies belong to the user without a name. All visitors
 /// together are one of these end users.
 
+#include "messages/ids.hpp"
+
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -24,8 +26,8 @@ struct share_id {
   /// Returns the value of `user` for the user `name`. Never 0.
   static std::uint32_t user_of(std::string_view name);
   /// Returns the value of `end_user` for the end user `name`, which is empty for a visitor. Never
-  /// 0.
-  static std::uint32_t end_user_of(std::string_view name);
+  /// 0. End users do not know the id of the cluster, and so cannot choose the share of another.
+  static std::uint32_t end_user_of(std::string_view name, cluster_id cluster);
   /// Reads the fields `user` and `endUser` of a message::Request or a message::ActorRequest.
   template <class Request>
   static share_id of(const Request& request) {
@@ -52,7 +54,7 @@ struct share_id {
 struct share_holder {
   /// Returns the holder's name in errors and logs. Is empty for an anonymous client at `admin`.
   std::string name() const;
-  share_id id() const;
+  share_id id(cluster_id cluster) const;
 
   std::string user = {};                     ///< Empty without a login as one of the users.
   std::optional<std::string> end_user = {};  ///< An empty name stands for all visitors.

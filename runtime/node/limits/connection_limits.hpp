@@ -59,6 +59,8 @@ class user_shares {
   std::size_t size() const { return total_; }
   /// Returns true if the holder with the share_holder::name() `name` occupies a slot.
   bool contains(const std::string& name) const { return counts_.contains(name); }
+  /// Returns true if `user`, or one of its end users, occupies a slot.
+  bool contains_user(const std::string& user) const { return user_counts_.contains(user); }
 
  private:
   std::size_t capacity_;

@@ -76,8 +76,9 @@ std::uint64_t usable_key_bytes(const memory_report& node, bool is_delete) {
 bool has_room_for_key(std::uint64_t held, std::uint64_t usable, const held_keys& owned,
                       key_kind kind) {
   if (held >= usable) return false;
+  const bool ignores_replies = kind == key_kind::temporary || kind == key_kind::small;
   const auto counted = [&](const key_usage& keys) {
-    const auto bytes = kind == key_kind::temporary ? keys.bytes_without_large_replies : keys.bytes;
+    const auto bytes = ignores_replies ? keys.bytes_without_large_replies : keys.bytes;
     return std::min(static_cast<std::uint64_t>(bytes), held);
   };
   const auto of_user = counted(owned.of_user);

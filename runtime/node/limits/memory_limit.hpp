@@ -57,6 +57,7 @@ struct memory_report {
 /// What a write asks the replicas to keep for a retry.
 enum class key_kind {
   lasting,        ///< A key that the caller has set, with its reply.
+  small,          ///< A lasting key of an end user that keeps no large reply.
   temporary,      ///< A key that the client library has added (temporary_key.hpp).
   optional_reply  ///< The large reply of a temporary key. Without it, the write still runs once.
 };
@@ -83,6 +84,7 @@ std::uint64_t usable_key_bytes(const memory_report& node, bool is_delete);
 /// A flood thus stops at four fifths, and leaves the rest to smaller users. The caller has not
 /// asked for a temporary key, so large replies never count against one, and its own large reply is
 /// kept only while the user holds less than is free. An end user gets a part of the user's share.
+/// Large replies do not count against its small keys either, or a few end users could stop all.
 bool has_room_for_key(std::uint64_t held, std::uint64_t usable, const held_keys& owned,
                       key_kind kind);
 

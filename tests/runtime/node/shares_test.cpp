@@ -43,8 +43,8 @@ TEST(ShareOfSlots, DoesNotGrowWithTheNumberOfEndUsers) {
 
 TEST(ShareOfAReserve, OfAnEndUserLeavesRoomForTheOthersOfItsUser) {
   constexpr std::size_t buffer_bytes = 8000;
-  const auto eve = share_holder{"", "eve"}.id();
-  const auto ann = share_holder{"", "ann"}.id();
+  const auto eve = share_holder{"", "eve"}.id({});
+  const auto ann = share_holder{"", "ann"}.id({});
   user_reserve reserve;
   while (const auto room = reserve.room(eve, buffer_bytes)) reserve.add(eve, room, /*ticket=*/1);
   EXPECT_GT(reserve.room(ann, buffer_bytes), 90u);
@@ -57,7 +57,7 @@ TEST(ShareOfTurns, GoesToEachUserAndThenToItsEndUsers) {
   for (const auto& holder : {share_holder{"backend", "ann"}, share_holder{"backend", "bob"},
                              share_holder{"backend", "eve"}, share_holder{"shop"}})
     for (std::uint64_t place = 0; place < 10; ++place)
-      waiting[{holder.id().number(), place}] = holder.end_user.value_or(holder.user);
+      waiting[{holder.id({}).number(), place}] = holder.end_user.value_or(holder.user);
 
   share_turns turns;
   std::map<std::string, int> served;
@@ -71,9 +71,14 @@ TEST(ShareOfTurns, GoesToEachUserAndThenToItsEndUsers) {
                                            Pair("shop", 6)));
 }
 
+TEST(ShareId, OfAnEndUserDependsOnTheCluster) {
+  const share_holder ann{"", "ann"};
+  EXPECT_NE(ann.id({1}).number(), ann.id({2}).number());
+}
+
 // A stored idempotency key of release 0.1.0 carries the number of its user.
 TEST(ShareId, OfAUserWithoutAnEndUserNeverChanges) {
-  EXPECT_EQ(share_holder{"ann"}.id().number(),
+  EXPECT_EQ(share_holder{"ann"}.id({}).number(),
             static_cast<std::uint32_t>(actor_key_of("ann").value) | 1);
 }
 

@@ -201,9 +201,12 @@ class Keys(unittest.TestCase):
     def write(self, site, name, reply_bytes, key=None):
         return site.visit("POST", "/note/n/Add", {"amount": reply_bytes}, name, **{"Idempotency-Key": key or str(uuid.uuid4())})[0]
 
-    def test_one_end_user_leaves_room_for_the_others(self):
+    def test_a_few_end_users_leave_room_for_the_others(self):
         with Site() as site:
             self.assertIn(503, (self.write(site, "ann", 100_000) for _ in range(2000)))
+            self.assertEqual(self.write(site, "bob", 100_000), 200)
+            for name in ("eve", "mallory", "trudy", "oscar", "chuck"):
+                self.assertIn(503, (self.write(site, name, 100_000) for _ in range(2000)), name)
             self.assertEqual([self.write(site, name, 1) for name in ("bob", None) * 5], [200] * 10)
 
     def test_the_keys_of_visitors_keep_no_large_reply(self):

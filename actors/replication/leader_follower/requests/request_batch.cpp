@@ -505,7 +505,7 @@ request_batch::reply_type request_batch::run_handler(session_id session,
 
   const auto body_bytes = body ? size_in_bytes(*body) : 0;
   const auto total_bytes = view.bytes() + bytes.size() + body_bytes;
-  if (auto refused = admit_write(request, view, total_bytes, next_index, limits))
+  if (auto refused = admit_write(request, view, bytes, total_bytes, next_index, limits))
     return reject(session, sequence, std::move(*refused));
 
   // Nothing can fail from here on, so the write becomes visible to later requests.
@@ -527,7 +527,8 @@ request_batch::reply_type request_batch::run_handler(session_id session,
 }
 
 std::optional<rejection> request_batch::admit_write(message::Request::Reader request,
-                                                    const request_view& view, std::size_t bytes,
+                                                    const request_view& view,
+                                                    std::string_view reply, std::size_t bytes,
                                                     log_index next_index,
                                                     const batch_limits& limits) {
   if (bytes > limits.request_bytes)
@@ -539,9 +540,11 @@ std::optional<rejection> request_batch::admit_write(message::Request::Reader req
     return rejection{message::Reason::DISK_FULL, leader_disk_full_text};
   if (auto refused = check_room(node_, view, request.getType(), limits)) return refused;
   if (request.getIdempotencyKey() != 0) {
+    const auto holder = share_id::of(request);
+    const bool is_temporary = request.getTemporaryKeySeconds() > 0;
     const key_request key{
-        .holder = share_id::of(request),
-        .kind = request.getTemporaryKeySeconds() > 0 ? key_kind::temporary : key_kind::lasting,
+        .holder = holder,
+        .kind = is_temporary ? key_kind::temporary : kind_of_lasting_key(reply, holder),
         .is_delete = view.has_changes() && view.counts_as_delete(),
         .is_replica = stores_records(limits)};
     if (auto refused = check_key_room(node_, group_.service.name(), key)) return refused;

@@ -109,11 +109,11 @@ class request_batch {
   reply_type reject(session_id session, request_sequence sequence, rejection cause);
   reply_type run_handler(session_id session, message::Request::Reader request, log_index next_index,
                          const batch_limits& limits, acknowledgement mode);
-  /// Returns why the group cannot store a write of `bytes` now, or nullopt if it can. Counts a
-  /// write that needs the reserve of the backlog.
+  /// Returns why the group cannot store a write of `bytes` with its `reply` now, or nullopt if it
+  /// can. Counts a write that needs the reserve of the backlog.
   std::optional<rejection> admit_write(message::Request::Reader request, const request_view& view,
-                                       std::size_t bytes, log_index next_index,
-                                       const batch_limits& limits);
+                                       std::string_view reply, std::size_t bytes,
+                                       log_index next_index, const batch_limits& limits);
   /// Adds `changes` to the log entry being built. Returns the range [first, second) that they
   /// occupy in the entry's list of changes.
   std::pair<std::size_t, std::size_t> add_changes(std::vector<change> changes,

@@ -372,9 +372,9 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   const auto holder = share_id::of(request);
   if (idempotency.idempotency_key != 0) {
     const bool is_delete = view.has_changes() && view.counts_as_delete();
-    if (auto refused =
-            check_key_room(node_, group_.service.name(),
-                           {holder, key_kind::lasting, is_delete, stores_partition(group_)}))
+    if (auto refused = check_key_room(
+            node_, group_.service.name(),
+            {holder, kind_of_lasting_key(ran.reply, holder), is_delete, stores_partition(group_)}))
       return reject(reply, std::move(*refused));
   }
   try {

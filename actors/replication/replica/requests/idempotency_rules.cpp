@@ -42,6 +42,11 @@ std::string_view kept_reply(std::string_view reply, share_id holder, key_kind ki
   return fits ? reply : std::string_view{};
 }
 
+key_kind kind_of_lasting_key(std::string_view reply, share_id holder) {
+  const bool is_small = !is_large_reply(kept_reply(reply, holder, key_kind::lasting));
+  return holder.end_user != 0 && is_small ? key_kind::small : key_kind::lasting;
+}
+
 std::uint64_t scoped_idempotency_key(const node_context& node, const service& target,
                                      message::Request::Reader request) {
   if (request.getIdempotencyKey() == 0) return 0;

@@ -41,15 +41,18 @@ bool is_retry_across_responder_change(message::Request::Reader request, std::uin
 std::unique_ptr<capnp::MessageBuilder> make_late_reply_lookup(message::Request::Reader request,
                                                               std::string_view kept);
 
-/// Returns true if a key with `reply` takes more than small_key_bytes_max.
-bool is_large_reply(std::string_view reply);
-
 /// Returns the part of `reply` that a key of `holder` keeps for a retry: the whole reply, or
 /// nothing if it is too large. No real reply is empty.
 ///
 /// All visitors have one share, which a few large replies would use up. Their lasting keys
 /// therefore keep none. A temporary key is never refused because of large replies.
 std::string_view kept_reply(std::string_view reply, share_id holder, key_kind kind);
+
+/// Returns true if a key with `reply` takes more than small_key_bytes_max.
+bool is_large_reply(std::string_view reply);
+
+/// Returns the kind under which a lasting key of `holder` asks for memory.
+key_kind kind_of_lasting_key(std::string_view reply, share_id holder);
 
 /// Returns the answer to a retry, given the kept_reply() of the first execution. Without a reply,
 /// the outcome is `unknown`, because a rejection would promise that the request had no effect.

@@ -16,7 +16,7 @@ std::optional<rejection> check_key_room(const node_context& node, const std::str
                         node.ports.clock->now() + 2 * node.timing.request_timeout);
 
   // The lifetime of a temporary key is the client's choice, so no setting can shorten it.
-  const auto* cure = key.kind == key_kind::lasting
+  const auto* cure = key.kind != key_kind::temporary
                          ? "lower idempotency_seconds, or raise memory_max"
                          : "or raise memory_max";
   return rejection{message::Reason::OVERLOADED,

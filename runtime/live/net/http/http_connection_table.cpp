@@ -103,6 +103,8 @@ std::optional<http_response> http_connection_table::claim_share(handle connectio
   // A user without any connection takes a place from the others, even from a slow upload.
   const auto close_one = [&] {
     if (connection_shares_.contains(name)) return close_oldest(idle, &name);
+    if (!holder.user.empty() && connection_shares_.contains_user(holder.user))
+      return close_oldest(idle, &holder.user);
     return close_oldest(idle) || close_oldest(uploading);
   };
   auto acquired = connection_shares_.acquire(holder, role, share_max);
@@ -235,7 +237,7 @@ bool http_connection_table::close_oldest(phase state, const std::string* user) {
   const auto safe_since = std::chrono::steady_clock::now() - grace_;
   auto& waiting = entries_[state];
   for (auto at = waiting.begin(); at != waiting.end() && at->since <= safe_since; ++at) {
-    if (user != nullptr && (!at->share || *at->share != *user)) continue;
+    if (user != nullptr && (!at->share || (*at->share != *user && user_of(*at) != *user))) continue;
     close(at);
     return true;
   }
@@ -261,7 +263,9 @@ bool http_connection_table::evict_upload_of_other_user(handle connection, std::s
 }
 
 std::string_view http_connection_table::user_of(const entry& connection) {
-  return connection.share ? std::string_view{*connection.share} : std::string_view{};
+  if (!connection.share) return {};
+  // A user must not look small by spreading its connections over invented end users.
+  return connection.holder.user.empty() ? *connection.share : connection.holder.user;
 }
 
 }  // namespace understudy

@@ -239,6 +239,25 @@ TEST(ConnectionTable, GivesANewUserThePlaceOfASlowUpload) {
   for (const auto each : connections) table.remove(each);
 }
 
+TEST(ConnectionTable, ClosesNoConnectionOfOthersForAnInventedEndUser) {
+  const auto usual = process_descriptor_budget();
+  set_process_descriptor_budget({.http_connections = 64});
+  http_connection_table table{nullptr, /*grace=*/{}};
+  set_process_descriptor_budget(usual);
+
+  bool is_closed = false;
+  std::vector connections{table.add([&is_closed] { is_closed = true; }, false)};
+  ASSERT_FALSE(table.claim_share(connections[0], {"ann"}, user_role::write));
+  int refused = 0;
+  for (int i = 0; i < 60; ++i) {
+    const auto added = connections.emplace_back(table.add([] {}, false));
+    if (table.claim_share(added, {"backend", std::to_string(i)}, user_role::write)) ++refused;
+  }
+  EXPECT_EQ(refused, 0) << "the backend's own idle connections make room";
+  EXPECT_FALSE(is_closed);
+  for (const auto each : connections) table.remove(each);
+}
+
 TEST(UserShares, ReserveSlotsForOperatorsAndReuseFreedSlots) {
   user_shares shares{64, "connections"};
   std::vector<user_shares::ticket> held;

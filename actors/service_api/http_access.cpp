@@ -60,8 +60,7 @@ bool http_access::may_impersonate(const user_table* table, const user& client) c
 std::optional<http_response> http_access::act_for(principal end_user) {
   const auto table = node_->access.users->current();
   if (table && table->users().contains(end_user.name))
-    return http_failure(403, "rejected", "forbidden",
-                        "an end user cannot have the name of one of the cluster's users",
+    return http_failure(403, "rejected", "forbidden", std::string{reserved_name_text},
                         "reserved_name");
   caller_ = std::move(end_user);
   is_impersonating_ = true;
@@ -79,8 +78,10 @@ std::optional<http_response> http_access::identify_caller(const http_request& re
   const auto groups = request.headers.find(groups_header);
   const auto absent = request.headers.end();
 
-  // Without these headers, the user is the caller.
-  if (name == absent && groups == absent) {
+  // Without these headers, the user is the caller. An empty name stands for a visitor, which a
+  // client without a login is anyway.
+  const bool names_visitor = name != absent && name->second.empty() && groups == absent;
+  if ((name == absent && groups == absent) || (names_visitor && client_.user.empty())) {
     if (!client_.user.empty()) caller_ = {client_.user, rights()->groups};
     return std::nullopt;
   }
@@ -88,6 +89,7 @@ std::optional<http_response> http_access::identify_caller(const http_request& re
   // The request names an end user. Check the permission first, and then the headers.
   if (!may_impersonate(node_->access.users->current().get(), *rights()))
     return refuse("a user with --impersonate, because the request names another caller");
+  if (names_visitor) return act_for({});
   if (name == absent)
     return http_error(400, groups_header + std::string{" needs the header "} + caller_header);
   principal named{name->second};

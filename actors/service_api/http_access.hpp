@@ -26,8 +26,7 @@ class http_access {
 
   /// Determines caller() from the user and the headers of `request`.
   /// @returns the refusal if the headers are invalid, if the user may not impersonate, or if the
-  /// end
-  ///   user has the name of a user.
+  ///   end user has the name of a user.
   [[nodiscard]] std::optional<http_response> identify_caller(const http_request& request);
   /// Returns the end user that the request names, or else the user with the user's groups.
   const principal& caller() const { return caller_; }

@@ -201,7 +201,9 @@ std::optional<http_response> admit(const route& row, routed_request& call) {
 
   // Find out for whom the client acts, and whether it may use this row.
   if (auto refusal = access.identify_caller(request)) return refusal;
-  if (access.is_impersonating() && !row.has(route::end_users)) return no_caller_response();
+  if (access.is_impersonating() && !row.has(route::end_users))
+    return access.is_end_user() ? http_error(403, "this path is closed to end users")
+                                : no_caller_response();
   if (auto refusal = check_role_of_route(row, call)) return refusal;
 
   // The audit starts before the input is checked, so that it also records invalid attempts.

@@ -37,6 +37,9 @@ service bind_service(const std::shared_ptr<const entity_host>& host, const hoste
 /// Returns the work id of the pending effect `name` in `partition` of `owner`.
 work_id effect_work(const hosted_service& owner, std::uint32_t partition, std::string_view name);
 
+/// The user of the program's own calls. No user can have this name.
+inline constexpr const char* program_user = "(program)";
+
 /// The fields of a message::Invoke.
 struct invoke_parts {
   std::string_view entity;

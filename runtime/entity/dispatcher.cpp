@@ -19,6 +19,7 @@
 #include "runtime/core/calls/outcome.hpp"
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
+#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/speculation.hpp"
@@ -294,9 +295,12 @@ bool dispatcher::find_late_reply(const handler_input& input, std::string_view id
 
   // Only the caller of a request may see its reply, so anybody else learns nothing. A retry that
   // differs from the first call in type, caller or body has reused the idempotency key by mistake.
+  // Release 0.1.0 has stored the program's own requests without a user.
   const auto owner = found->getRequest().getCaller();
-  const bool is_same_caller = owner.getUser() == request.getCaller().getUser() &&
-                              owner.getName() == request.getCaller().getName();
+  const auto user = request.getCaller().getUser();
+  const bool is_same_user =
+      owner.getUser() == user || (owner.getUser() == "" && user == program_user);
+  const bool is_same_caller = is_same_user && owner.getName() == request.getCaller().getName();
   const bool is_same = found->getType() == request.getType() && is_same_caller;
   const bool is_retry = input.fingerprint != 0;
   if (is_retry && (!is_same || input.fingerprint != found->getRequest().getFingerprint()))

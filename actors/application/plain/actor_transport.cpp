@@ -18,6 +18,7 @@
 #include "runtime/core/users/idempotency_key.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/node/crashes/parking.hpp"
+#include "runtime/node/settings/user_directory.hpp"
 
 #include <fmt/format.h>
 
@@ -108,11 +109,10 @@ principal take_caller(submit_options& options) {
   if (options.on_behalf_of)
     if (const auto valid = validate_principal(*options.on_behalf_of); !valid)
       throw rejected{valid.error().text};
-  return std::exchange(options.on_behalf_of, std::nullopt).value_or(principal{});
+  return std::exchange(options.on_behalf_of, {}).value_or(principal{});
 }
 
-/// Lets an actor pass on its caller() even for a visitor. Outside an actor, an end user without a
-/// name is an error, because it more likely comes from a failed login.
+/// Records that `request` is made for a visitor, who has no name that could travel with it.
 void accept_visitor(detail::call_request& request) {
   auto& caller = request.options.on_behalf_of;
   request.is_for_visitor = caller && caller->is_anonymous();
@@ -136,18 +136,16 @@ sender_id sender_of_call(const submit_options& options) {
   return current != nullptr ? current->work.subject.sender : sender_id::program;
 }
 
-/// No user can have this name.
-constexpr const char* program_user = "(program)";
-
 /// Combines the call's idempotency key with its caller, so that the keys of different callers do
-/// not collide. A public request gets the same key as over HTTP without a login, so that a retry
-/// may take either way. A call that no client could make gets a key that no client can produce.
+/// not collide. A call that a client could make gets the same key as over HTTP without a login, so
+/// that a retry may take either way. Any other call gets a key that no client can produce.
 /// Otherwise a client could fetch its reply, or use the key first and so have it dropped.
 void scope_idempotency_key(execute_request& call, const principal& caller, bool is_public) {
   auto& key = call.options.idempotency_key;
   if (key == 0) return;
   // The empty name is that of an anonymous HTTP client.
-  key = idempotency_key_of(is_public ? "" : program_user, caller.name, std::to_string(key));
+  key =
+      idempotency_key_of(is_public ? "" : entities::program_user, caller.name, std::to_string(key));
   if (is_public) call.flow.holder.user = share_id::user_of("");
 }
 
@@ -194,18 +192,15 @@ void keep_until_outcome(const detail::port_calls::ticket& room, outcome_handler&
   handler = [room, inner = std::move(handler)](call_outcome&& result) { inner(std::move(result)); };
 }
 
-/// Returns true if the program calls `entity` with more rights than a visitor has.
-bool bypasses_allow(const detail::receiver_info& entity, std::uint32_t end_user) {
-  return entity.read_check && end_user == 0;
-}
-
 /// Wraps `request` in a message::Invoke. A request without a body reads the entity's state.
 std::shared_ptr<capnp::MessageBuilder> invoke_of(const detail::call_request& request,
                                                  const detail::receiver_info& entity,
                                                  const principal& caller, std::uint32_t end_user) {
   entities::invoke_parts parts{.entity = entity.name, .key = request.to.key, .caller = &caller};
   // The late reply belongs to the caller, who must then differ from the visitors.
-  if (bypasses_allow(entity, end_user)) parts.user = program_user;
+  const auto* handler = entity.find(request.type_id);
+  const bool may_reply_late = request.resume || (handler != nullptr && handler->has_responder);
+  if (end_user == 0 && may_reply_late) parts.user = entities::program_user;
   if (request.body) {
     parts.type = request.type_id;
     parts.body = request.body->getRoot<capnp::AnyPointer>().asReader();
@@ -259,7 +254,6 @@ actor_transport::actor_transport(node_actor& host, bool keeps_order)
 actor_transport::~actor_transport() = default;
 
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
-  accept_visitor(request);
   auto state = std::make_shared<detail::call_state>();
   // The callback continues the current request, so that a crash in it counts against that request.
   outcome_handler callback = continue_current_work(
@@ -271,6 +265,7 @@ std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_req
 
 void actor_transport::submit(detail::call_request&& request, outcome_handler callback) {
   using message::Reason;
+  accept_visitor(request);
   const auto room = port_ ? port_->add_call(address_, body_bytes_of(request)) : nullptr;
   const auto reject = [&](std::uint64_t sequence, Reason reason, const char* text) {
     keep_until_outcome(room, callback);
@@ -286,7 +281,10 @@ void actor_transport::submit(detail::call_request&& request, outcome_handler cal
   if (sequence != no_sequence && failed_sequences_.contains(sequence))
     return reject(no_sequence, Reason::OUT_OF_ORDER, earlier_call_failed_text);
   try {
+    check_end_user(request.options);
     route(request, callback, room);
+  } catch (const forbidden& e) {
+    reject(sequence_of(request), Reason::FORBIDDEN, e.what());
   } catch (const rejected& e) {
     reject(sequence_of(request), Reason::MALFORMED, e.what());
   }
@@ -311,6 +309,13 @@ void actor_transport::count_calls_in(std::shared_ptr<detail::port_calls> port,
                                      std::string address) {
   port_ = std::move(port);
   address_ = std::move(address);
+}
+
+void actor_transport::check_end_user(const submit_options& options) const {
+  if (!own_user_ || !options.on_behalf_of || options.on_behalf_of->name == *own_user_) return;
+  const auto users = host_.node().access.users->current();
+  if (users && users->users().contains(options.on_behalf_of->name))
+    throw forbidden{std::string{reserved_name_text}};
 }
 
 std::size_t actor_transport::send_or_drop_queued() {
@@ -354,7 +359,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
   const auto to = locate_receiver(host_.node(), request.to);
   if (to.service == nullptr) {
     detail::check_actor_options(request.options);
-    std::optional<principal> caller;
+    named_end_user caller;
     if (request.options.on_behalf_of) caller = take_caller(request.options);
     if (end_user != 0 && to.info->is_caf_actor) throw rejected{detail::no_caller_text};
     keep_until_outcome(room, callback);
@@ -389,7 +394,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
   call.flow = {
       .holder = {.end_user = end_user}, .sender = sender, .is_from_program = end_user == 0};
   const bool is_public = handler != nullptr && handler->is_public;
-  scope_idempotency_key(call, caller, is_public && !bypasses_allow(*to.info, end_user));
+  scope_idempotency_key(call, caller, is_public && end_user != 0);
   if (request.resume || (handler != nullptr && handler->has_responder))
     await_late_reply(host_, to.service->name(), call, request.resume.value_or(""), watches_);
   call.is_query = is_query;
@@ -399,7 +404,6 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
 }
 
 void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
-  accept_visitor(watch->read);
   watch->notify = continue_current_work(host_.node(), std::move(watch->notify));
   subscribe(watch->read, std::make_shared<actor_subscription>(host_, watch, watches_));
 }
@@ -438,6 +442,8 @@ void actor_transport::hold_watches(bool is_held) {
 
 void actor_transport::subscribe(detail::call_request read,
                                 std::shared_ptr<subscription> watcher) try {
+  accept_visitor(read);
+  check_end_user(read.options);
   const auto of = locate_receiver(host_.node(), read.to);
   watcher->sender = sender_of_call(read.options);
   const auto end_user = end_user_of(host_.node(), read);

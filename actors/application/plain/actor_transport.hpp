@@ -40,6 +40,10 @@ class actor_transport final : public detail::call_transport {
   /// Counts each further call against `address` at `port`, until it ends or its entity keeps it
   /// open. The call also counts after the host has ended.
   void count_calls_in(std::shared_ptr<detail::port_calls> port, std::string address);
+  /// Refuses further calls on behalf of the cluster's users, except for `own_user`. For a host
+  /// whose names come from outside. A plain actor, in contrast, passes on callers that a node has
+  /// checked.
+  void reserve_names_of_users(std::string own_user = {}) { own_user_ = std::move(own_user); }
   /// Sends the queued calls now, for a host that may run no further task. Returns the number of
   /// calls that were not sent, and whose callbacks have not learned that.
   std::size_t send_or_drop_queued();
@@ -48,6 +52,8 @@ class actor_transport final : public detail::call_transport {
   using ticket = detail::port_calls::ticket;
 
   void reject_later(std::uint64_t sequence, outcome_handler callback, call_outcome rejection);
+  /// Throws `forbidden` if `options` name an end user who could pass for a user.
+  void check_end_user(const submit_options& options) const;
   /// Takes `callback`, unless it throws `rejected`.
   void route(detail::call_request& request, outcome_handler& callback, const ticket& room);
   /// Returns the value that `request` shares with the calls among which it keeps its order, or 0.
@@ -57,6 +63,7 @@ class actor_transport final : public detail::call_transport {
   std::uint64_t order_;                       ///< See execute_request::order.
   std::shared_ptr<detail::port_calls> port_;  ///< Null unless the host serves a connection.
   std::string address_;
+  std::optional<std::string> own_user_;  ///< Set by reserve_names_of_users().
   std::unique_ptr<gateway_client> gateways_;
   /// The subscriptions hold weak references, and close when this object is destroyed.
   std::shared_ptr<held_watches> watches_;

@@ -82,8 +82,10 @@ class connection_host final : public actor_host, private call_transport {
         jobs_max_(receiver.concurrency),
         port_(std::move(port)) {
     client_.peer_ = peer_of_connection(node(), *socket_);
-    // The port bounds the calls of all its connections together.
-    if (auto* cluster = cluster_transport()) cluster->count_calls_in(port_, address_);
+    if (auto* cluster = cluster_transport()) {
+      cluster->count_calls_in(port_, address_);  // The port bounds the calls of all connections.
+      cluster->reserve_names_of_users(client_.peer_.user);
+    }
     // The calls and the jobs of different connections take turns, so each connection acts as a user
     // of its own. The job runner serves the users by rising number, and then starts again. If new
     // connections got ever higher numbers, it would never return to the old ones, so the id is

@@ -147,7 +147,8 @@ class alone<T, detail::receiver_kind::actor> {
   template <class Request, class Fill = detail::no_fill>
   call_result<detail::reply_of<T, Request>> call(Fill fill = {},
                                                  const submit_options& options = {}) {
-    const auto& named = options.on_behalf_of ? options.on_behalf_of : caller_;
+    auto named = caller_;
+    if (options.on_behalf_of) named = *options.on_behalf_of;
     return start<Request>(fill, options.timeout, detail::caller_in_test<T, Request>(named), {});
   }
   /// Like call(), as an attempt of an entity's send. `id` must not be empty. It and

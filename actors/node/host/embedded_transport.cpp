@@ -117,6 +117,7 @@ class embedded_transport::host final : public node_actor {
         transport_(std::move(transport)),
         services_(std::move(services)) {
     set_stop_handler([this] { drain(); });
+    calls_->reserve_names_of_users();
   }
 
   const char* name() const override { return "embedding program"; }

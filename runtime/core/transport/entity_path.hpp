@@ -18,7 +18,8 @@ inline constexpr const char* groups_header = "Understudy-Groups";  ///< Separate
 /// Makes `request` a request on behalf of `caller`. Fails with `invalid_input` if `caller` is
 /// invalid.
 inline status name_caller(http_request& request, const principal& caller) {
-  if (const auto valid = validate_principal(caller); !valid) return valid.error();
+  if (const auto valid = validate_principal(caller); !valid && !caller.is_anonymous())
+    return valid.error();
   request.headers[caller_header] = caller.name;
   for (const auto& group : caller.groups) {
     auto& list = request.headers[groups_header];

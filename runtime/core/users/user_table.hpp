@@ -151,6 +151,9 @@ inline constexpr const char* last_operator_text =
 /// The reason why a node refuses logins while user_table::is_pending().
 inline constexpr std::string_view users_pending_text =
     "the node has not received the cluster's users yet; start the other nodes, or use another node";
+/// The reason why an end user is refused who could pass for a user.
+inline constexpr std::string_view reserved_name_text =
+    "an end user cannot have the name of one of the cluster's users";
 /// The reason why a node refuses all but `init` and its status before its first cluster view.
 inline constexpr std::string_view no_view_text =
     "this node has no data, and waits for a cluster; see `status`, or use another node";

@@ -300,7 +300,7 @@ class caller {
   /// @param to the entity that has accepted the `Request`.
   /// @param id the call_result::id() of that call.
   /// @param on_behalf_of the submit_options::on_behalf_of of that call.
-  template <class Request, class T, class User = std::optional<principal>>
+  template <class Request, class T, class User = named_end_user>
   detail::handle_for<call_result<detail::reply_of<T, Request>>, User> resume(const ref<T>& to,
                                                                              std::string id,
                                                                              User&& on_behalf_of) {
@@ -317,7 +317,7 @@ class caller {
   /// Like the previous function, for a call that was made for no end user.
   template <class Request, class T>
   call_result<detail::reply_of<T, Request>> resume(const ref<T>& to, std::string id) {
-    return resume<Request>(to, std::move(id), std::nullopt);
+    return resume<Request>(to, std::move(id), named_end_user{});
   }
 
   /// Reads the state of an entity. See call_result::exists().
@@ -369,7 +369,7 @@ class caller {
   /// @param on_behalf_of see submit_options::on_behalf_of.
   /// @throws std::invalid_argument as the other overload does.
   template <class Request, class T, class Fill, class F>
-  watch_handle watch(const ref<T>& of, Fill fill, F f, std::optional<principal> on_behalf_of = {}) {
+  watch_handle watch(const ref<T>& of, Fill fill, F f, named_end_user on_behalf_of = {}) {
     static_assert(
         T::kind_of_receiver == detail::receiver_kind::entity && detail::receives<T, Request>,
         "watch() needs an entity that lists this request in `requests` or `messages`");

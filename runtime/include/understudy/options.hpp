@@ -44,10 +44,11 @@ struct submit_options {
   /// rejected with the reason `preconditionFailed` unless the records that the request modifies
   /// have this digest (see outcome::etag). 0 makes the write unconditional.
   std::uint64_t if_match = 0;
-  /// The end user for whom the request is made, whom the handler of an entity or a plain actor sees
-  /// as `caller()`. Any other request is rejected with the reason `malformed`. The user of a client
-  /// outside the cluster needs the permission to impersonate.
-  std::optional<principal> on_behalf_of = {};
+  /// The end user or visitor for whom the request is made, whom allow() of an entity or a plain
+  /// actor checks, and the handler sees as `caller()`. Any other request is rejected with the
+  /// reason `malformed`. The user of a client outside the cluster needs the permission to
+  /// impersonate.
+  named_end_user on_behalf_of = {};
   /// The longest time that the call waits for its outcome, up to five minutes. 0 selects the
   /// request timeout, and a call with a longer time than five minutes is rejected. A write that has
   /// timed out may still be executed.

@@ -37,6 +37,7 @@ ACTIONS = {
     "record": ("POST", "/api/v1/services/records/Echo", {"name": "other"}, {}),
     "record_own": ("POST", "/api/v1/services/records/Echo", {"name": "own:1"}, {}),
     "name_caller": ("GET", SITE + "/board/own:1/Get", None, {"Understudy-Caller": "somebody"}),
+    "actor_for_visitor": ("POST", "/api/v1/services/desk/Reset", {}, {"Understudy-Caller": ""}),
     "pass_for_user": ("GET", SITE + "/board/own:1/Get", None, {"Understudy-Caller": "operator"}),
 }
 MONITOR = {"status", "metrics"}

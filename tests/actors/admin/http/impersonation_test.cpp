@@ -79,8 +79,9 @@ TEST_F(Impersonation, NeverPassesForAUser) {
 }
 
 TEST_F(Impersonation, NeedsValidNames) {
-  for (const auto& name : {std::string{}, std::string(257, 'x'), std::string{"a, b"},
-                           std::string{"\xff"}, std::string{"a\x1b"}})
+  EXPECT_EQ(identify("", {{caller_header, ""}, {groups_header, "staff"}}), 400);
+  for (const auto& name :
+       {std::string(257, 'x'), std::string{"a, b"}, std::string{"\xff"}, std::string{"a\x1b"}})
     EXPECT_EQ(identify("", {{caller_header, name}}), 400) << name;
   std::string many = "g", large(256, 'g');
   for (int i = 1; i < 64; ++i) many += ",g";

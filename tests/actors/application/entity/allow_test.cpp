@@ -134,6 +134,16 @@ TEST(Allow, EndsAWatchAtTheFirstEventThatItRefuses) {
   EXPECT_THAT(seen, testing::UnorderedElementsAre("program bob", "ann refused"));
 }
 
+TEST(Allow, TakesAFailedLoginForAVisitor) {
+  diaries cluster;
+  auto& client = cluster.client_at("a");
+  const us::ref<vault> safe{"v"};
+  const std::optional<us::principal> failed_login;
+  EXPECT_EQ(client.call<Page>(safe, {}, {.on_behalf_of = failed_login}).wait().reason(),
+            Reason::FORBIDDEN);
+  EXPECT_TRUE(client.call<Page>(safe, {}, {.on_behalf_of = {}}).wait().done());
+}
+
 TEST(Allow, KeepsTheRepliesOfTheProgramFromVisitors) {
   diaries cluster;
   auto& client = cluster.client_at("a");

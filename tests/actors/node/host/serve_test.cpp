@@ -278,7 +278,7 @@ TEST_P(HttpCases, ExecuteOneIdempotencyKeyOnceAcrossAllWays) {
   auto outside =
       us::client::from_addresses({"127.0.0.1:" + std::to_string(node->port())}, {.timeout = 60s});
   for (const user& as : {user{}, user{us::principal{"ann"}}})
-    for (const std::string text : {"order-17", "17"}) {
+    for (const std::string text : {"order-17-of-this-year", "1234567890123456789"}) {
       const auto key = own("once" + text + (as ? as->name : ""));
       const auto transfer =
           post("till/" + key + "/Item", R"({"value":5})", {{"Idempotency-Key", text}});
@@ -298,6 +298,20 @@ TEST_P(HttpCases, ExecuteOneIdempotencyKeyOnceAcrossAllWays) {
       EXPECT_EQ(send({"POST", transfer.target, transfer.headers, "{}"}, as).status, 400);
       EXPECT_EQ(send(transfer, us::principal{"bob"}).body, R"({"value":10})");
     }
+}
+
+TEST_P(HttpCases, KeepTheKeysOfTheProgramFromVisitors) {
+  const auto key = own("guessed");
+  const std::string text = "payment-2027-000017";
+  EXPECT_EQ(
+      send(post("till/" + key + "/Item", R"({"value":1})", {{"Idempotency-Key", text}})).status,
+      200);
+  const auto fill = [](auto item) { item.setValue(5); };
+  const auto added =
+      (*node)
+          ->call<Item>(us::ref<till>{key}, fill, {.idempotency_key = us::idempotency_key(text)})
+          .wait();
+  EXPECT_EQ(added.reply().getValue(), 6u);
 }
 
 TEST_P(HttpCases, DeliverALateReplyAtItsLocation) {

@@ -50,6 +50,9 @@ constexpr bool check_general_allow() {
                 "the name `allow` belongs to the access check: declare a public `bool allow(const "
                 "understudy::principal&) const`, which covers all that has no overload of its "
                 "own, or rename the member");
+  static_assert(!std::is_final_v<T>,
+                "remove `final` from a class with allow(), so that the compiler can find an "
+                "overload that is not public");
   return has_allow<T, principal>;
 }
 
@@ -76,19 +79,22 @@ std::function<bool(invocation&, const principal&)> access_check(
   return nullptr;
 }
 
+/// True if `T` has an overload of allow() with a parameter for `Message`, in any form.
+template <class T, class Message>
+concept has_allow_for = may_call_allow<T, principal, typename Message::Reader> ||
+    may_call_allow<T, typename Message::Reader, principal> ||
+    may_call_allow<T, typename Message::Reader> ||
+    may_call_allow<T, principal, typename Message::Builder> ||
+    may_call_allow<T, principal, Message>;
+
 /// Fails to compile if `T` has an overload of allow() for `Message` that access_check() would miss.
 template <class T, class Message>
 constexpr void check_allow_overload() {
-  if constexpr (declares_allow<T> && has_allow<T, principal>) {
-    using reader = typename Message::Reader;
-    using exposed = std::conditional_t<std::is_final_v<T>, T, with_public_allow<T>>;
-    constexpr bool has_overload = may_call_allow<exposed, principal, reader> ||
-                                  may_call_allow<exposed, reader, principal> ||
-                                  may_call_allow<exposed, reader>;
-    static_assert(has_allow<T, principal, reader> || !has_overload,
+  if constexpr (declares_allow<T> && has_allow<T, principal> && !std::is_final_v<T>)
+    static_assert(has_allow<T, principal, typename Message::Reader> ||
+                      !has_allow_for<with_public_allow<T>, Message>,
                   "the access check for one request type M is a public `bool allow(const "
                   "understudy::principal&, M::Reader) const`");
-  }
 }
 
 }  // namespace understudy::detail

@@ -484,6 +484,10 @@ receiver_info describe_entity(std::string name) {
     f(receiver);
   };
   auto info = describe_receiver<T>(std::move(name), with_receiver);
+  using state = typename T::state_type;
+  static_assert(!declares_allow<T> || receives<T, state> || !has_allow_for<T, state>,
+                "allow() has no overload for the state: a read of the state runs `allow(const "
+                "understudy::principal&)`, which can call read()");
   if constexpr (declares_allow<T>)
     info.read_check = {.request = capnp::Schema::from<no_reply>(),
                        .reply = capnp::Schema::from<no_reply>(),

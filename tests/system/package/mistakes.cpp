@@ -88,6 +88,19 @@ struct with_swapped_allow : understudy::entity<Ticket> {
   void on(Hold::Reader) {}
 };
 
+struct with_allow_for_state : understudy::entity<Ticket> {
+  using requests = understudy::list<Hold>;
+  bool allow(const understudy::principal&) const { return true; }
+  bool allow(const understudy::principal&, Ticket::Reader) const { return false; }
+  void on(Hold::Reader) {}
+};
+
+struct with_final_allow final : understudy::entity<Ticket> {
+  using requests = understudy::list<Hold>;
+  bool allow(const understudy::principal&) const { return true; }
+  void on(Hold::Reader) {}
+};
+
 void add_wrong_entities(understudy::service& s) {
   s.add<with_data_member>("a");
   s.add<without_handler>("b");
@@ -103,6 +116,8 @@ void add_wrong_entities(understudy::service& s) {
   s.add<with_unlisted_handler>("l");
   s.add<with_private_allow>("m");
   s.add<with_swapped_allow>("n");
+  s.add<with_allow_for_state>("o");
+  s.add<with_final_allow>("p");
 }
 
 void add_wrong_record_handlers(understudy::service& s) {

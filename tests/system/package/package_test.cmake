@@ -48,6 +48,8 @@ set(expected_errors
     "take a Reader and return a new list"
     "the name `allow` belongs to the access check"
     "the access check for one request type M is a public"
+    "has no overload for the state"
+    "remove `final` from a class with allow"
     "a handler names the types of its parameters"
     "a handler is not 'mutable'"
     "a handler of one record needs a function before it")

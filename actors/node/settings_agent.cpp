@@ -12,6 +12,7 @@
 
 #include "actors/node/settings_agent.hpp"
 
+#include "actors/admin/dashboard/cluster_json.hpp"
 #include "actors/admin/dashboard/dashboard_actor.hpp"
 #include "actors/cluster/metadata/settings_rules.hpp"
 #include "actors/node/start_progress.hpp"
@@ -30,8 +31,6 @@
 #include <algorithm>
 #include <map>
 #include <utility>
-
-#include "actors/admin/dashboard/node_report.capnp.h"
 
 namespace understudy {
 
@@ -54,16 +53,6 @@ actor_key settings_agent_key() {
 std::pair<std::size_t, std::string> rollout_position(const peer& node) {
   const auto& machine = node.host.empty() ? node.name : node.host;
   return {machine.size(), machine};
-}
-
-/// Returns true if each node of `view` has just reported that it runs a later release than 0.1.0.
-bool are_all_upgraded(const cluster_snapshot& cluster, const cluster_view& view) {
-  return std::ranges::all_of(view.nodes, [&cluster](const peer& each) {
-    const auto* known = cluster.record.find(each.name);
-    if (known == nullptr || std::ranges::count(cluster.replied, each.name) == 0) return false;
-    opened_frame report{known->report};
-    return report.body<message::NodeReport>().getStatus().getVersion() != "0.1.0";
-  });
 }
 
 /// Joins the first few of `items`. A truncated users file may withdraw the rights of many users.
@@ -464,7 +453,7 @@ class settings_agent final : public node_actor {
     if (!has_values || !has_started() || settings().runs_unstored_file()) return;
 
     const auto on_reports = [this, self = handle(), view](const auto& cluster) {
-      if (are_all_upgraded(*cluster, *view))
+      if (nodes_not_upgraded(*cluster).empty())
         post(self, task{[this, view] { store_references(*view); }});
     };
     post(node().registry->find(dashboard_key()), cluster_query{on_reports});

@@ -455,16 +455,16 @@ std::vector<finding> cluster_findings(const cluster_snapshot& snapshot) {
   return cluster_renderer{snapshot, document_form::for_reader}.findings();
 }
 
-std::vector<std::string> nodes_of_release(const cluster_snapshot& snapshot,
-                                          std::string_view version) {
-  std::vector<std::string> names;
-  for (const auto& each : snapshot.view->nodes) {
-    const auto* known = snapshot.record.find(each.name);
-    if (known == nullptr) continue;
+std::vector<std::string> nodes_not_upgraded(const cluster_snapshot& snapshot) {
+  const auto is_upgraded = [&snapshot](const std::string& name) {
+    const auto* known = snapshot.record.find(name);
+    if (known == nullptr) return false;
     opened_frame report{known->report};
-    if (report.body<message::NodeReport>().getStatus().getVersion().cStr() == version)
-      names.push_back(each.name);
-  }
+    return report.body<message::NodeReport>().getStatus().getVersion() != "0.1.0";
+  };
+  std::vector<std::string> names;
+  for (const auto& each : snapshot.view->nodes)
+    if (!is_upgraded(each.name)) names.push_back(each.name);
   return names;
 }
 

@@ -70,21 +70,37 @@ std::optional<versioned_text> replaced_text(const routed_request& call,
   return current;
 }
 
-/// Commits the text that `fill` writes. The response waits for the nodes, because each enforces the
-/// rights of its own view. A node of 0.1.0 cannot read a text that names the role `monitor`, and
-/// would go on with the earlier rights.
-void commit_text(const routed_request& call, bool names_monitor,
+bool has_monitor(const std::string& users) {
+  const auto table = user_table::parse(users, "the users");
+  const auto is_monitor = [](const auto& each) { return each.second.role == user_role::monitor; };
+  return table && std::ranges::any_of((*table).users(), is_monitor);
+}
+
+/// Returns what the settings `next` newly have that a node of 0.1.0 would misread, or null.
+const char* new_feature_of(const std::string& stored, const std::string& next) {
+  const auto names_monitor = [](const std::string& text) {
+    return access_rules_of(text).anonymous == user_role::monitor;
+  };
+  if (names_monitor(next) && !names_monitor(stored)) return "the role monitor";
+  const bool has_variables = has_references(next) && next.find("${") != next.npos;
+  return has_variables && !has_references(stored) ? "a variable in the program's tables" : nullptr;
+}
+
+/// Commits the text that `fill` writes, but a `new_feature`, unless that is null, only once all
+/// nodes can read it. The response waits for the nodes, because each enforces the rights of its own
+/// view.
+void commit_text(const routed_request& call, const char* new_feature,
                  const std::function<void(message::ClusterCommand::Builder)>& fill) {
-  if (!names_monitor) return respond_with_command(call, fill, /*awaits_nodes=*/true);
+  if (new_feature == nullptr) return respond_with_command(call, fill, /*awaits_nodes=*/true);
 
   call.reply.set_fallback(call.node->timing.command_timeout() + event_loop_grace,
                           unknown_response("the node does not respond; repeat the command"));
-  const auto on_reports = [call, fill](const auto& snapshot) {
-    call.reply.run_on_worker([call, fill, snapshot] {
-      const auto outdated = nodes_of_release(*snapshot, "0.1.0");
+  const auto on_reports = [call, new_feature, fill](const auto& snapshot) {
+    call.reply.run_on_worker([call, new_feature, fill, snapshot] {
+      const auto outdated = nodes_not_upgraded(*snapshot);
       if (outdated.empty()) return respond_with_command(call, fill, /*awaits_nodes=*/true);
       call.reply.send(conflict_response(
-          fmt::format("release 0.1.0 does not know the role monitor; first upgrade the nodes {}",
+          fmt::format("{} needs release 0.2.0 on all nodes; first upgrade or start {}", new_feature,
                       fmt::join(outdated, ", "))));
     });
   };
@@ -106,8 +122,7 @@ void send_shared_text(const routed_request& call) {
 
 void replace_users(const routed_request& call) {
   const std::string wanted = call.body<message::SharedText>().getText();
-  const auto table = user_table::parse(wanted, "the users");
-  const auto current = replaced_text(call, table);
+  const auto current = replaced_text(call, user_table::parse(wanted, "the users"));
   if (!current) return;
 
   // The audit line describes the change instead of quoting the body, which has secrets. It also
@@ -119,8 +134,8 @@ void replace_users(const routed_request& call) {
                     call.reply);
   if (!text) return call.reply.send(conflict_response(text.error()));
 
-  const auto is_monitor = [](const auto& each) { return each.second.role == user_role::monitor; };
-  commit_text(call, std::ranges::any_of((*table).users(), is_monitor),
+  const bool adds_monitor = has_monitor(*text) && !has_monitor(current->text);
+  commit_text(call, adds_monitor ? "the role monitor" : nullptr,
               [next = versioned_text{*text, current->version}](auto command) {
                 write_text(next, command.initUpdateShared().initUsers());
               });
@@ -142,7 +157,7 @@ void replace_settings(const routed_request& call, bool only_checks) {
   if (only_checks) return call.reply.send({200, "{}"});
 
   commit_text(
-      call, access_rules_of(next.text).anonymous == user_role::monitor,
+      call, new_feature_of(call.node->view()->settings.text, next.text),
       [next](auto command) { write_text(next, command.initUpdateShared().initSettings()); });
 }
 

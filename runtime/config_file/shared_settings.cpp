@@ -17,6 +17,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <sstream>
 
 namespace understudy {
@@ -235,10 +236,17 @@ result<cluster_config> parse_shared_settings(const std::string& text) {
 result<cluster_config> parse_access_settings(const std::string& text) {
   const auto table = parse_or_empty(text);
   toml::table access{{"name", "stand-in"}};
-  for (const auto& each : cluster_keys())
-    if (const auto* value = table["cluster"][each.name].node();
-        value != nullptr && each.effect == takes_effect::at_once)
-      access.insert(each.name, *value);
+  std::vector<std::string> known_keys;
+  std::set<std::string> access_keys;
+  for (const auto& each : cluster_keys()) {
+    known_keys.emplace_back(each.name);
+    if (each.effect == takes_effect::at_once) access_keys.emplace(each.name);
+  }
+
+  // A misspelled access key counts too, and makes the result invalid.
+  if (const auto* cluster = table["cluster"].as_table())
+    for (const auto& [name, value] : *cluster)
+      if (access_keys.contains(closest_match(name.str(), known_keys))) access.insert(name, value);
   const toml::table root{{"cluster", std::move(access)}};
   return parse_shared_settings(settings_text_of(root, /*has_references=*/false));
 }

@@ -150,7 +150,8 @@ inline constexpr const char* last_operator_text =
 
 /// The reason why a node refuses logins while user_table::is_pending().
 inline constexpr std::string_view users_pending_text =
-    "the node has not received the cluster's users yet; start the other nodes, or use another node";
+    "the node has not received the cluster's users yet; start the other nodes, or use another "
+    "node; if its file newly asks for logins, its log names the steps";
 /// The reason why an end user is refused who could pass for a user.
 inline constexpr std::string_view reserved_name_text =
     "an end user cannot have the name of one of the cluster's users";

@@ -164,6 +164,9 @@ word_list withdraw_from_user(const std::string& name, user_table& granted, const
   std::optional<user> remaining;
   if (after.users().contains(name))
     remaining = narrowed_user(previous, before.users().at(name), after.users().at(name));
+  // A monitor has no prefixes, so such an edit also grants a right, which only the cluster can do.
+  if (remaining && remaining->role == user_role::monitor && !remaining->prefixes.empty())
+    return {users_step("set", name, " --role monitor --all-keys")};
   if (!remaining || !granted.add(*remaining)) return {users_step("remove", name)};
 
   // Only the removal of a user revokes certificates.

@@ -2,6 +2,8 @@
 #include <understudy/entity.hpp>
 #include <understudy/testing.hpp>
 
+#include "runtime/core/config/variables.hpp"
+
 #include <gmock/gmock.h>
 
 #include "tests/actors/application/entity/courier.capnp.h"
@@ -77,6 +79,21 @@ TEST(SimulatedHttp, RetriesAnEffectUnderTheSameIdempotencyKey) {
   EXPECT_STREQ(client.read(desk).wait().reply().getLastError().cStr(), "got tea");
   ASSERT_GE(keys.size(), 3u);
   EXPECT_THAT(keys, testing::Each(testing::AllOf(keys[0], testing::StartsWith("hotel"))));
+}
+
+TEST(SimulatedHttp, ConcealsASecretThatAFailureQuotes) {
+  setenv("US_HOOK_TOKEN", "token-of-the-hook", /*overwrite=*/1);
+  const auto token = *us::expand_secret("${US_HOOK_TOKEN}");
+  const auto answer = [&](const auto&) { return us::http::response{502, "no route to " + token}; };
+  const auto record = std::make_shared<us::run_record>();
+  {
+    us::simulated_cluster cluster{{.record = record, .answer_http = answer}, hotel};
+    ASSERT_TRUE(cluster.wait_for_leader());
+    ASSERT_TRUE(cluster.client_at("a").call<Lookup>(desk).wait().done());
+    cluster.advance(5s);
+  }
+  EXPECT_THAT(record->timeline, testing::HasSubstr("no route to ${US_HOOK_TOKEN}"));
+  EXPECT_THAT(record->timeline, testing::Not(testing::HasSubstr(token)));
 }
 
 TEST(SimulatedHttp, FailsWithoutAFunctionThatAnswers) {

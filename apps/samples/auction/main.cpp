@@ -9,12 +9,13 @@ namespace {
 namespace us = understudy;
 
 /// Returns the key `trust_names` of the table `[demo]`. It lets anybody bid as anybody, so it is
-/// refused unless only this machine can reach the page.
+/// refused if the cluster has users, or if another machine can reach the page.
 bool read_trust_names(const us::toml_reader& file, const us::cluster_config& cluster) {
   const auto demo = file.table("demo");
   if (!demo) return false;
   demo->allow_only({"trust_names"});
   if (!demo->boolean_or("trust_names", false)) return false;
+  if (!cluster.users.empty()) demo->fail("trust_names", "would bypass the users; remove it");
   for (const auto& node : cluster.nodes)
     if (const auto page = node.frontends.find("http"); page != node.frontends.end())
       if (!page->second.is_loopback())

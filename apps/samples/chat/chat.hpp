@@ -90,21 +90,22 @@ struct guest : us::connection {
     if (words.size() > 64 || !std::ranges::all_of(words, is_plain) ||
         !(std::istringstream{words} >> place >> name))
       return write("Use two short words of letters and digits.\n");
-    watch<Since>(us::ref<room>{place}, Since::Reader{}, [this](Posts::Reader page) {
+    const auto show = [this](Posts::Reader page) {
       for (const auto post : page.getPosts()) {
         auto text = post.getAuthor().cStr() + std::string{": "} + post.getText().cStr();
         std::erase_if(text, [](unsigned char c) { return c < ' '; });  // HTTP allows any text.
         write(text + "\n");
       }
-    });
+    };
+    watch<Since>(us::ref<room>{place}, Since::Reader{}, show, who());
   }
+  /// Nobody has checked a guest's name, so a tilde keeps it from passing for a user's.
+  us::principal who() const { return {"~" + name}; }
   void say(const std::string& text) {
     const auto fill = [&](Say::Builder out) { out.setText(text); };
-    // Nobody has checked a guest's name, so a tilde keeps it from passing for a user's.
-    call<Say>(us::ref<room>{place}, fill, {.on_behalf_of = us::principal{"~" + name}})
-        .then([this](auto said) {
-          if (!said.done()) write("Not confirmed: " + said.error_message() + "\n");
-        });
+    call<Say>(us::ref<room>{place}, fill, {.on_behalf_of = who()}).then([this](auto said) {
+      if (!said.done()) write("Not confirmed: " + said.error_message() + "\n");
+    });
   }
 };
 

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
+#include <cstring>
 #include <memory>
 
 #include "apps/samples/chat/chat.capnp.h"
@@ -52,6 +53,7 @@ inline bool is_usable_here(jwt_t* token) {
 
   // Iterating over a single name yields that name, as for a list of names.
   const auto audiences = claims.value("aud", nlohmann::json(audience));
+  if (audiences.is_object()) return false;
   if (std::find(audiences.begin(), audiences.end(), audience) == audiences.end()) return false;
   const auto start = claims.value("nbf", nlohmann::json(0));
   return start.is_number() && start <= system_clock::to_time_t(system_clock::now());
@@ -65,10 +67,11 @@ inline us::principal verify(const std::string& text, const std::string& key) {
   // The token names its own algorithm, which may be "none".
   const bool is_signed = error == 0 && jwt_get_alg(decoded) == JWT_ALG_HS256;
   const char* name = is_signed && is_usable_here(decoded) ? jwt_get_grant(decoded, "sub") : nullptr;
-  if (name == nullptr) throw us::forbidden{"the token is invalid; log in again", "invalid_token"};
+  const bool is_name = name != nullptr && *name != '\0' && std::strchr(name, ',') == nullptr;
+  if (!is_name) throw us::forbidden{"the token is invalid; log in again", "invalid_token"};
   // The clock ends in the year 2262, and some tokens last until 9999.
   const long last = system_clock::to_time_t(system_clock::time_point::max());
-  const long expiry = std::min(jwt_get_grant_int(decoded, "exp"), last);
+  const long expiry = std::clamp(jwt_get_grant_int(decoded, "exp"), 0L, last);
   return {.name = name, .expires_at = system_clock::from_time_t(expiry)};
 }
 

@@ -44,11 +44,12 @@ def check_tokens(cluster):
     claims = {"sub": "eve", "exp": int(time.time()) + 3600}
     for further in ({}, {"aud": "chat"}, {"aud": ["shop", "chat"]}, {"nbf": 1}):
         assert announce(token_of(claims | further)) == (200, None), further
-    for further in ({"aud": "shop"}, {"aud": ["shop"]}, {"aud": []}, {"nbf": claims["exp"]}, {"nbf": claims["exp"] + 0.5}, {"nbf": "1"}):
+    for further in ({"aud": "shop"}, {"aud": ["shop"]}, {"aud": []}, {"aud": {"a": "chat"}}, {"sub": ""}, {"sub": "a,b"},
+                    {"nbf": claims["exp"]}, {"nbf": claims["exp"] + 0.5}, {"nbf": "1"}):
         assert announce(token_of(claims | further)) == (403, "invalid_token"), further
     for forged in (token_of(claims, key=KEY.upper()), token_of(claims, algorithm="none"), token_of({"exp": claims["exp"]}), "x"):
         assert announce(forged) == (403, "invalid_token"), forged
-    for expired in (token_of({"sub": "eve", "exp": 1}), token_of({"sub": "eve"})):
+    for expired in (token_of({"sub": "eve", "exp": 1}), token_of({"sub": "eve", "exp": -9_300_000_000}), token_of({"sub": "eve"})):
         assert announce(expired) == (403, "expired"), expired
 
 

@@ -72,13 +72,16 @@ void actor_scope::request_wake_up() {
   });
 }
 
-/// A full queue still admits a user below an equal share, so that a flood keeps nobody out. An end
-/// user leaves room for the others of its user.
+/// A full queue still admits a user below an equal share, so that a flood keeps nobody out. The
+/// end users of a flooding user may exceed it by a third, of which the flooding one gets nothing.
 bool actor_scope::has_room_for_job(share_id holder) const {
   const auto capacity = std::size_t{receiver_.concurrency} + receiver_.queued_jobs_max;
-  if (jobs_.size() < capacity) return job_counts_.room(holder, capacity) > 0;
+  if (jobs_.size() < capacity) return true;
   const auto held = job_counts_.usage_of(holder).of_user;
-  return held * job_counts_.user_count() < receiver_.queued_jobs_max;
+  if (held * job_counts_.user_count() < receiver_.queued_jobs_max) return true;
+
+  const auto extended = capacity + capacity / 3;
+  return holder.end_user != 0 && jobs_.size() < extended && job_counts_.room(holder, extended) > 0;
 }
 
 void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observes_stop,

@@ -326,9 +326,8 @@ class actor : public understudy::caller, public detail::open_to_all {
   ///   The token is stopped when the actor ends. If `job` throws `unavailable`, it counts as
   ///   rejected. Any other exception fails the actor.
   /// @returns the job's handle. The job is rejected if the actor already has `concurrency` +
-  ///   `queued_jobs_max` unfinished jobs and its user has an equal share of the queue, if its end
-  ///   user has three quarters of what the user's other end users leave of that number, or if it
-  ///   would come too late for the open request whose handler or callback starts it.
+  ///   `queued_jobs_max` unfinished jobs and its user or end user has its share of the queue, or if
+  ///   it would come too late for the open request whose handler or callback starts it.
   template <class Job, class Closure = std::decay_t<Job>,
             class Value = decltype(detail::invoke_job(std::declval<Closure&>(), {}))>
   [[nodiscard]] detail::handle_for<job_result<Value>, Job> run_job(Job&& job) {

@@ -15,19 +15,18 @@ class share_ledger {
  public:
   void add(share_id holder, std::size_t amount) {
     if (amount == 0) return;
-    by_holder_[holder.number()] += amount;
-    by_user_[share_id::first_number_of(holder.user)] += amount;
+    by_holder_[key_of(holder)] += amount;
+    by_user_[holder.user] += amount;
   }
   /// Takes back an `amount` that add() has counted.
   void remove(share_id holder, std::size_t amount) {
     if (amount == 0) return;
-    subtract(by_holder_, holder.number(), amount);
-    subtract(by_user_, share_id::first_number_of(holder.user), amount);
+    subtract(by_holder_, key_of(holder), amount);
+    subtract(by_user_, holder.user, amount);
   }
 
   share_usage usage_of(share_id holder) const {
-    return {find(by_holder_, holder.number()),
-            find(by_user_, share_id::first_number_of(holder.user))};
+    return {find(by_holder_, key_of(holder)), find(by_user_, holder.user)};
   }
   /// Returns room_in_share() for `holder`.
   std::size_t room(share_id holder, std::size_t user_share) const {
@@ -37,14 +36,17 @@ class share_ledger {
   std::size_t user_count() const { return by_user_.size(); }
 
  private:
-  using amounts = std::map<std::uint32_t, std::size_t>;  ///< No amount is 0.
+  using amounts = std::map<std::uint64_t, std::size_t>;  ///< No amount is 0.
 
-  static std::size_t find(const amounts& in, std::uint32_t number) {
-    const auto found = in.find(number);
+  static std::uint64_t key_of(share_id holder) {
+    return std::uint64_t{holder.user} << 32 | holder.end_user;
+  }
+  static std::size_t find(const amounts& in, std::uint64_t key) {
+    const auto found = in.find(key);
     return found == in.end() ? 0 : found->second;
   }
-  static void subtract(amounts& from, std::uint32_t number, std::size_t amount) {
-    const auto found = from.find(number);
+  static void subtract(amounts& from, std::uint64_t key, std::size_t amount) {
+    const auto found = from.find(key);
     found->second -= amount;
     if (found->second == 0) from.erase(found);
   }

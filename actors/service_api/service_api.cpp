@@ -27,15 +27,6 @@ status read_retry_headers(const http_request& request, const http_access& access
   if (const auto header = headers.find("Idempotency-Key"); header != headers.end()) {
     const auto& key = header->second;
     if (key.empty()) return failure{errc::invalid_input, "Idempotency-Key: must not be empty"};
-    // All visitors share one set of keys. With keys from a counter or a clock, one visitor's
-    // request would count as the retry of another's, and get that reply.
-    constexpr std::size_t visitor_key_bytes_min = 16;
-    const bool is_visitor = access.is_end_user() && access.caller().name.empty();
-    if (is_visitor && key.size() < visitor_key_bytes_min)
-      return failure{
-          errc::invalid_input,
-          "Idempotency-Key: without a login, the key must be random and have at least 16 "
-          "characters, as from crypto.randomUUID()"};
     // The key is combined with the user and the caller, so that nobody gets another's reply.
     options.idempotency_key = idempotency_key_of(access.user_name(), access.caller().name, key);
     options.temporary_key_seconds = temporary_key_seconds(key);

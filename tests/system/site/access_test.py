@@ -217,9 +217,5 @@ class Keys(unittest.TestCase):
                 key = str(uuid.uuid4())
                 self.assertEqual([self.write(site, None, reply_bytes, key) for _ in range(2)], [200, retried])
 
-    def test_visitors_cannot_collide_by_counting(self):
-        with Site() as site:
-            self.assertEqual([self.write(site, name, 1, "1") for name in (None, "ann")], [400, 200])
-
 
 unittest.main(warnings="ignore")

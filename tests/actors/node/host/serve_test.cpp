@@ -278,7 +278,7 @@ TEST_P(HttpCases, ExecuteOneIdempotencyKeyOnceAcrossAllWays) {
   auto outside =
       us::client::from_addresses({"127.0.0.1:" + std::to_string(node->port())}, {.timeout = 60s});
   for (const user& as : {user{}, user{us::principal{"ann"}}})
-    for (const std::string text : {"order-17-of-this-year", "1234567890123456789"}) {
+    for (const std::string text : {"order-17", "17"}) {
       const auto key = own("once" + text + (as ? as->name : ""));
       const auto transfer =
           post("till/" + key + "/Item", R"({"value":5})", {{"Idempotency-Key", text}});

@@ -8,6 +8,9 @@
 
 namespace understudy {
 
+/// The header with which effect::http() marks its requests.
+inline constexpr const char* effect_header = "Understudy-Effect";
+
 /// Exchanges one HTTP request for its response. Thread-safe. An implementation must not refer to
 /// its node, because the thread of an effect can outlive the node.
 class http_transport {

@@ -55,9 +55,6 @@ struct http_request {
   bool may_be_anonymous = true;
 };
 
-/// The header with which effect::http() marks its requests.
-inline constexpr const char* effect_header = "Understudy-Effect";
-
 struct http_response {
   int status = 200;
   std::string body;

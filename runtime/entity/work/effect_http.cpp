@@ -3,7 +3,6 @@
 #include <understudy/service.hpp>
 
 #include "runtime/core/printable.hpp"
-#include "runtime/core/transport/message.hpp"
 #include "runtime/ports/http_transport.hpp"
 
 #include <strings.h>

@@ -4,6 +4,7 @@
 #include "runtime/live/net/http/end_user_login.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/settings/user_directory.hpp"
+#include "runtime/ports/http_transport.hpp"
 
 namespace understudy {
 

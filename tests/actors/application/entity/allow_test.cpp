@@ -26,6 +26,7 @@ using us::message::Reason;
 struct diary : us::entity<Notes> {
   using requests = us::list<Release, Page>;
   using messages = us::list<Reset>;
+  static constexpr bool tolerates_repeats = true;
 
   bool allow(const us::principal& who) const {
     return exists() && who.name == read().getText().cStr();
@@ -73,13 +74,14 @@ us::submit_options as(const std::string& name, const std::vector<std::string>& g
 
 struct diaries : courier_cluster {
   explicit diaries(replication_pattern pattern = replication_pattern::leader_follower)
-      : courier_cluster({.seed = us::test_seed(), .partitions = 4, .replication = pattern}, [=] {
-          auto service = us::service{"diaries"}.add<diary>("diary").last_write_wins<Notes>();
-          if (pattern == replication_pattern::leader_follower) service.add<vault>("vault");
-          return us::app{.name = "test",
-                         .services = {service},
-                         .actors = {us::on_each_node<porter>("porter")}};
-        }) {
+      : courier_cluster(
+            {.seed = us::test_seed(), .partitions = 4, .replication = pattern}, [pattern] {
+              auto service = us::service{"diaries"}.add<diary>("diary").last_write_wins<Notes>();
+              if (pattern == replication_pattern::leader_follower) service.add<vault>("vault");
+              return us::app{.name = "test",
+                             .services = {service},
+                             .actors = {us::on_each_node<porter>("porter")}};
+            }) {
     advance(3s);
   }
 

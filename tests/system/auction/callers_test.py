@@ -68,4 +68,4 @@ with Cluster(sys.argv[1], 'profile = "lan"\nusers = "users.toml"\nanonymous = "w
     os.environ["UNDERSTUDY_SECRET"] = secrets["admin"]
     run("users set shop --role write --group x --impersonate")
     cluster.wait_until("the new permission", lambda: bid("shop", 5, "ann") == DONE)
-    cluster.wait_until("the audit line", lambda: any("set:shop:write+group:x+impersonate" in cluster.output(node) for node in "abc"))
+    cluster.wait_until("the audit line", lambda: any("set:shop:write+prefix:shop:+group:x+impersonate" in cluster.output(node) for node in "abc"))

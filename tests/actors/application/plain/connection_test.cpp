@@ -1,5 +1,6 @@
 // Tests on_each_connection() in the simulator and in alone<T>.
 #include "runtime/node/limits/memory_account.hpp"
+#include "runtime/node/settings/user_directory.hpp"
 #include "tests/actors/application/plain/puppet.hpp"
 #include "tests/support/simulated_console.hpp"
 
@@ -57,6 +58,7 @@ struct teller : us::connection {
         case 'L': call<Add>(shared_tank).then([this](auto) { close(); }); break;
         case 'M': after(1ms, [this] { on_bytes(std::string(11'000, 'C')); }); break;
         case 'K': spawn(&teller::keep_result); break;
+        case 'U': add_for("ann"); break;
         case 'Q': close(); break;
         case 'X': throw std::runtime_error{"on purpose"};
         default: write({&command, 1});
@@ -70,6 +72,11 @@ struct teller : us::connection {
     ++seen.results;
     seen.failures += !added.done();
     write(added.done() ? "c" : "!");
+  }
+  void add_for(const std::string& name) {
+    call<Add>(shared_tank, {}, {.on_behalf_of = us::principal{name}}).then([this](auto added) {
+      write(added.done() ? "c" : added.error_message());
+    });
   }
   us::coroutine<> keep_result() {
     co_await run_job([] { return std::string(100'000, '.'); });
@@ -155,6 +162,14 @@ TEST(ConnectionsThatStopInSteps, SurviveTheTasksOfTheirLastCalls) {
   EXPECT_EQ(seen.stops, 10);
   EXPECT_EQ(seen.objects, 0);
   EXPECT_EQ(cluster.client_at("a").read(shared_tank).wait().reply().getAmount(), 20);
+}
+
+TEST_F(Connections, CannotCallUnderTheNameOfAUser) {
+  EXPECT_TRUE(receives(send("U"), "c"));
+  us::user_table users;
+  ASSERT_TRUE(users.add({"ann", us::user_role::operate}));
+  cluster.node("b").context()->access.users->replace(std::move(users));
+  EXPECT_TRUE(receives(send("U"), us::reserved_name_text));
 }
 
 TEST_F(Connections, HaveAnActorEachWhichEndsWithThem) {

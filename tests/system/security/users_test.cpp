@@ -92,7 +92,7 @@ TEST(Users, NeedALoginForEveryHttpPathExceptTheProbes) {
   EXPECT_THAT(client.read_to_end(), StartsWith("HTTP/1.1 401"));
 }
 
-TEST(Users, NeedTheRoleReadToLearnWhyANodeIsNotReady) {
+TEST(Users, NeedTheRoleMonitorToLearnWhyANodeIsNotReady) {
   secure_cluster cluster{{"a", "b"}};
   cluster.kill_hard("b");
   EXPECT_TRUE(eventually([&] {
@@ -101,7 +101,7 @@ TEST(Users, NeedTheRoleReadToLearnWhyANodeIsNotReady) {
   }));
   for (const auto& login : {std::string{}, cluster.bearer("shop")})
     EXPECT_THAT(cluster.https("GET /readyz", login),
-                AllOf(StartsWith("503"), EndsWith("the reason needs the role read\"}")));
+                AllOf(StartsWith("503"), EndsWith("the reason needs the role monitor\"}")));
 }
 
 TEST(Users, CannotEvadeTheLimitsOrTheAudit) {

@@ -123,7 +123,8 @@ def visit(adds):
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 SETTINGS = 'profile = "lan"\nusers = "users.toml"\nanonymous = "write"\nhttp_hosts = ["nodes.example.org"]\n[service.site]'
 with Cluster(sys.argv[1], SETTINGS, tls=True, http_port=True, node_settings={node: 'memory_max = "256MiB"' for node in "abc"}) as cluster:
-    cluster.run(*"users add ann --role operate --file users.toml".split(), check=True)
+    secret = cluster.run(*"users add ann --role operate --file users.toml".split(), check=True).split()[-1]
+    operator = {"Authorization": "Bearer " + secret}
     cluster.run(*"certs init --dir certs --config cluster.toml".split(), check=True)
     for node in "abc":
         cluster.run(*f"certs node {node} --dir certs --config cluster.toml".split(), check=True)
@@ -140,11 +141,11 @@ with Cluster(sys.argv[1], SETTINGS, tls=True, http_port=True, node_settings={nod
             with contextlib.ExitStack() as stack:
                 flood(stack)
                 if flood is slow_calls:
-                    cluster.kill(cluster.request("a", "GET", "/api/v1/status")[1]["services"][0]["leader"])
+                    cluster.kill(cluster.request("a", "GET", "/api/v1/status", None, operator)[1]["services"][0]["leader"])
                 seen = visit(adds)
             print(flood.__name__, dict(collections.Counter(seen)), flush=True)
             statuses += seen
 
     assert statuses.count(200) >= 0.99 * len(statuses), collections.Counter(statuses)
-    total = cluster.request(next(iter(cluster.processes)), "GET", COUNTER + "/own")[1]["value"]
+    total = cluster.request(next(iter(cluster.processes)), "GET", COUNTER + "/own", None, operator)[1]["value"]
     assert adds[200] <= int(total) <= adds.total(), f"the counter is {total} after the POSTs {adds}"

@@ -44,6 +44,7 @@ struct principal {
 class named_end_user : public std::optional<principal> {
  public:
   named_end_user() = default;
+  /// Names `named`, which may stand in braces.
   named_end_user(principal named) : optional(std::move(named)) {}
   /// Takes a std::optional, or whatever else initializes one.
   template <class Login>

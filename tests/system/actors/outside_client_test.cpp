@@ -406,7 +406,7 @@ TEST_F(OutsideClient, ActsForEndUsersOnlyWithThePermission) {
   EXPECT_EQ(value_of(add(web, "bob")), 2);
   EXPECT_EQ(value_of(add(web, "Žofie")), 1);
   EXPECT_THAT(rejection_of(add(web, "a\r\nb")), HasSubstr("the caller's name"));
-  EXPECT_THAT(rejection_of(add(writer, "bob")), HasSubstr("the permission to impersonate"));
+  EXPECT_THAT(rejection_of(add(writer, "bob")), HasSubstr("a user with --impersonate"));
 }
 
 // The calls that wait outnumber the 64 running calls, and the call that ends the wait comes last.

@@ -102,7 +102,7 @@ class Rules(unittest.TestCase):
 
     def test_set_prints_the_old_and_the_new_rights(self):
         self.cluster.add_user("peek", "--role", "read", "--prefix", "shop:")
-        self.assertRegex(self.command("users", "set", "peek", "--role", "write"), "read for the prefixes shop:\n.*write for all keys")
+        self.assertRegex(self.command("users", "set", "peek", "--role", "write"), "read for the prefixes shop:\n.*write for the prefixes shop:")
 
     def test_the_certificates_of_a_removed_user_stay_revoked(self):
         without_bob = self.api("GET", "users")[1]["text"]

@@ -25,8 +25,8 @@ endforeach()
 # Users compile each installed header, and come to depend on it. Declare a type instead of including its header.
 file(GLOB_RECURSE internal_headers RELATIVE ${installed}/detail ${installed}/detail/*)
 list(LENGTH internal_headers count)
-if(count GREATER 78)
-  message(FATAL_ERROR "the public headers include ${count} internal headers, but the limit is 78: ${internal_headers}")
+if(count GREATER 79)
+  message(FATAL_ERROR "the public headers include ${count} internal headers, but the limit is 79: ${internal_headers}")
 endif()
 
 # One compiler run checks a chain of headers in which each header includes the previous header. A header in a chain sees

@@ -182,7 +182,7 @@ TEST_P(RoutesWithHook, TellVisitorsEndUsersAndForgersApart) {
     const auto as_visitor = if_served(has_users() && row.role > user_role::read ? "401" : "/");
     expect({}, as_visitor);
     expect({bearer("unknown")}, as_visitor);
-    const auto as_eve = if_served(row.has(route::end_users) ? "/eve" : "400");
+    const auto as_eve = if_served(row.has(route::end_users) ? "/eve" : "403");
     expect({bearer("eve")}, as_eve);
     expect({{"Cookie", "tokens=x; token=eve"}}, as_eve);
     expect({bearer("expired")}, if_served("403"));

@@ -118,7 +118,7 @@ TEST(Allow, EndsAWatchAtTheFirstEventThatItRefuses) {
   diaries cluster;
   cluster.give_to_ann();
   std::vector<std::string> seen;
-  const auto watch_as = [&](const std::string& watcher, const std::optional<us::principal>& who) {
+  const auto watch_as = [&](const std::string& watcher, const us::named_end_user& who) {
     const auto note = [&seen, watcher](const us::update<Notes>& update) {
       seen.push_back(watcher + " " +
                      (update.has_ended() ? "refused" : update.state().getText().cStr()));
@@ -126,7 +126,7 @@ TEST(Allow, EndsAWatchAtTheFirstEventThatItRefuses) {
     cluster.client_at("b").watch<Page>(cluster.own, Page::Reader{}, note, who);
     cluster.advance(1s);
   };
-  watch_as("program", std::nullopt);
+  watch_as("program", {});
   watch_as("visitor", us::principal{});
   watch_as("ann", us::principal{"ann"});
   EXPECT_THAT(std::exchange(seen, {}), ElementsAre("program ann", "visitor refused", "ann ann"));

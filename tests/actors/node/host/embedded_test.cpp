@@ -424,7 +424,7 @@ TEST_F(EmbeddedNode, ReportsEachRefusedWatch) {
   const auto node = start_ready(std::move(options));
   node->watch<Page>(
       us::ref<shelf>{"rows"}, [](auto page) { page.setLimit(1); }, [](Rows::Reader) {},
-      us::principal{""});
+      us::principal{"no,name"});
   EXPECT_TRUE(eventually([&] { return is_logged.load(); }));
   node->stop();
   std::string reason;

@@ -31,6 +31,10 @@ template <class T, class... Arguments>
 concept has_allow = requires(const T& receiver, const Arguments&... arguments) {
   { receiver.allow(arguments...) } -> std::same_as<bool>;
 };
+/// True if `T` has an access check of its own for `Message`, which may be void.
+template <class T, class Message>
+concept has_allow_overload =
+    !std::is_void_v<Message> && has_allow<T, principal, typename Message::Reader>;
 /// True if `allow(arguments...)` can be called on a `T` in any way.
 template <class T, class... Arguments>
 concept may_call_allow = requires(T& receiver, Arguments&... arguments) {
@@ -66,9 +70,7 @@ std::function<bool(invocation&, const principal&)> access_check(
       return [with_receiver](invocation& run, const principal& caller) {
         bool is_allowed = false;
         with_receiver(run, [&](const T& receiver) {
-          if constexpr (std::is_void_v<Message>)
-            is_allowed = receiver.allow(caller);
-          else if constexpr (has_allow<T, principal, typename Message::Reader>)
+          if constexpr (has_allow_overload<T, Message>)
             is_allowed = receiver.allow(caller, run.body.getAs<Message>());
           else
             is_allowed = receiver.allow(caller);
@@ -91,8 +93,7 @@ concept has_allow_for = may_call_allow<T, principal, typename Message::Reader> |
 template <class T, class Message>
 constexpr void check_allow_overload() {
   if constexpr (declares_allow<T> && has_allow<T, principal> && !std::is_final_v<T>)
-    static_assert(has_allow<T, principal, typename Message::Reader> ||
-                      !has_allow_for<with_public_allow<T>, Message>,
+    static_assert(has_allow_overload<T, Message> || !has_allow_for<with_public_allow<T>, Message>,
                   "the access check for one request type M is a public `bool allow(const "
                   "understudy::principal&, M::Reader) const`");
 }

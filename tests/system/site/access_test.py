@@ -160,7 +160,8 @@ class Omissions(unittest.TestCase):
         with Site(has_users=True) as site:
             def rights_after(options):
                 self.assertEqual(site.command("users set tenant " + options)[0], 0)
-                return next(line for line in site.command("users list")[1].splitlines() if line.startswith("tenant")).split(None, 1)[1].split()
+                lines = site.command("users list")[1].splitlines()
+                return next(line for line in lines if line.startswith("tenant")).split()[1:]
 
             self.assertEqual(rights_after("--role read"), ["read", "1", "no", "-", "own:"])
             self.assertEqual(rights_after("--group staff --impersonate"), ["read", "1", "yes", "staff", "own:"])
@@ -176,7 +177,8 @@ class Omissions(unittest.TestCase):
     def test_an_operator_must_name_everything(self):
         with Site() as site:
             for path, whole in (("entities/site/board/Reset?id=x", "&all=true"), ("pending/site/board/park?type=Reset", "&all_keys=true"),
-                                ("pending/site/board/park?key=k", "&all_types=true"), ("pending/site/board/unpark?type=Reset", "&all_keys=true")):
+                                ("pending/site/board/park?key=k", "&all_types=true"),
+                                ("pending/site/board/unpark?type=Reset", "&all_keys=true")):
                 self.assertEqual([site.request("a", "POST", "/api/v1/" + each)[0] for each in (path, path + whole)], [400, 200], path)
             for words in ("park board Reset", "park board --key k", "unpark board --all-keys", "park board Reset --all-types --all-keys"):
                 self.assertEqual(site.command("pending " + words)[0], 2, words)

@@ -364,19 +364,12 @@ std::string cluster_operator::continue_recovery() {
   std::erase_if(listed, [&](const auto& name) { return !view->find(node_id_of(name)); });
   if (lost_.empty()) return {};
   const bool had_lost_commits = std::exchange(cluster_.damage.has_lost_commits, true);
-  // The plan also gives up the silent nodes on a lost node's host, even if they start meanwhile.
-  const auto is_down = [this](const peer& each) {
-    return !cluster_.world().node(each.name).running();
-  };
-  std::vector<node_id> was_down;
-  for (const auto& each : view->nodes)
-    if (is_down(each)) was_down.push_back(each.id);
   auto output = cluster_.console().start_recovery(listed);
   cluster_.note("operator: recover: " + output);
   // The survivors may have missed the removal of a node. The command then asks for that node.
   for (const auto& each : view->nodes)
-    if ((is_down(each) || std::ranges::count(was_down, each.id) > 0) &&
-        !cluster_.view()->find(each.id) && std::ranges::count(lost_, each.name) == 0) {
+    if (!cluster_.world().node(each.name).running() && !cluster_.view()->find(each.id) &&
+        std::ranges::count(lost_, each.name) == 0) {
       lost_.push_back(each.name);
       destroy(each.name);
     }

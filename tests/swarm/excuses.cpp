@@ -100,9 +100,11 @@ void excuses::follow_assignment(group_history& group, const assignment& row,
                                 const cluster_view& view, const replica_states& running) {
   const auto now = world_.now();
   if (row.recoveries != group.row.recoveries) {
+    // A recovery also gives up the silent nodes on a lost node's host, whose disks may be intact.
     duration kept_until{};
     for (const auto& [node, replica] : group.replicas)
-      if (replica.is_complete && group.row.has_replica(node_id_of(node)))
+      if (replica.is_complete && group.row.has_replica(node_id_of(node)) &&
+          view.find(node_id_of(node)) != nullptr)
         kept_until = std::max(kept_until, replica.safe_until);
     group.losses.push_back({{}, loss_cause::recovery, kept_until, now});
   }

@@ -96,6 +96,16 @@ struct forbidden : rejected {
       : rejected{text, std::move(code)} {}
 };
 
+/// The rejection that a plain actor or an effect throws once it has undone its own writes. After a
+/// call or an HTTP request that may have changed something, any other rejection is reported as
+/// unknown or abandoned, because *rejected* promises that nothing has changed.
+struct undone : rejected {
+  /// Creates a rejection with the `text` and the `code` of a `rejected`.
+  [[nodiscard("throw the rejection")]] explicit undone(const std::string& text,
+                                                       std::string code = {})
+      : rejected{text, std::move(code)} {}
+};
+
 /// The exception that a request's handler throws if it cannot serve for now, for example without
 /// its database. The client receives the message and the reason `unavailable`, which is status 503
 /// over HTTP. An entity's changes are discarded. An instance of a plain actor counts as refusing,

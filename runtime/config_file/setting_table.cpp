@@ -208,6 +208,7 @@ const setting_rows<service_config>& service_keys() {
       choice("coordinator", &config::client_coordinated, {{"node", false}, {"client", true}})
           .refused(needs_leaderless()),
       length<seconds>("idempotency_seconds", &config::idempotency_age, {1, INT32_MAX}),
+      boolean("drop_unknown_fields", &config::drop_unknown_fields).changes(takes_effect::at_once),
   });
   return rows;
 }

@@ -69,6 +69,7 @@ const std::map<std::string, changed_value> changed_values{
     {"service.replicas", {"1"}},
     {"service.coordinator", {"'client'", {}, is_leaderless}},
     {"service.idempotency_seconds", {"100"}},
+    {"service.drop_unknown_fields", {"true"}},
     {"service.addresses", {"['192.0.2.2/24']", {}, has_addresses}},
     {"service.interface", {"'eth1'", {}, has_addresses}},
     {"service.announce_every_s", {"10", {}, has_addresses}},

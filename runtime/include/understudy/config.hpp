@@ -143,6 +143,9 @@ struct service_config {
   std::chrono::seconds idempotency_age = std::chrono::minutes{10};
   /// The virtual IP addresses that move with the leader. Set only with active-passive failover.
   std::optional<address_config> addresses = {};
+  /// After a rollback, work waits if it would drop a stored field that this version of the program
+  /// lacks. True accepts that loss. A running node follows a change.
+  bool drop_unknown_fields = false;
 };
 
 /// The limits of the connections between nodes, from the `[link]` table.

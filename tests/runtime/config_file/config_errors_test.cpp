@@ -154,7 +154,7 @@ TEST(ConfigError, ReportsMissingKeysAndTables) {
             "demo.toml:4: service.kv.node: unknown key; known are "
             "failover, replication, acknowledge, in_sync_lag_ms, durability, "
             "sync_interval_ms, state, read_lease, clock_drift_ppm, partitions, witnesses, reads, "
-            "conflicts, replicas, coordinator or idempotency_seconds");
+            "conflicts, replicas, coordinator, idempotency_seconds or drop_unknown_fields");
   EXPECT_EQ(after_cluster("[[node]]\nname = \"a\"\ndata = \"d\"\n"),
             "demo.toml:4: node.address: missing");
   EXPECT_EQ(after_cluster("[[node]]\nname = \"a\"\naddress = \"127.0.0.1:7101\"\n"),

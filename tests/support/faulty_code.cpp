@@ -38,6 +38,7 @@ constexpr std::chrono::seconds fuse_length{2};
 
 struct mailer : effect {
   using messages = list<Mail>;
+  static constexpr bool in_order = false;
   void on(Mail::Reader mail) { run_code("effect", mail.getKey().cStr()); }
 };
 

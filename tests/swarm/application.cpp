@@ -35,6 +35,7 @@ void perform(Job::Reader job) {
 
 struct bank : effect {
   using messages = list<Charge, Order>;
+  static constexpr bool in_order = false;
   explicit bank(outside_world* outside) : outside_(outside) {}
   void on(Charge::Reader charge) {
     outside_->effect_ids[charge.getJob().getId()].emplace(id());
@@ -55,6 +56,7 @@ struct bank : effect {
 
 struct carrier : effect {
   using messages = list<Trip>;
+  static constexpr bool in_order = false;
   static constexpr unsigned concurrency = carrier_slots;
   explicit carrier(outside_world* outside) : outside_(outside) {}
   void on(Trip::Reader trip) {

@@ -36,6 +36,7 @@ struct account : us::entity<Account> {
 /// which is the same for every attempt, to the bank as an idempotency key.
 struct gateway : us::effect {
   using messages = us::list<Payout>;
+  static constexpr bool in_order = false;
 
   void on(Payout::Reader payout) {
     std::printf("payout %s: %" PRId64 "\n", id().c_str(), payout.getAmount());

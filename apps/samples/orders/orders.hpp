@@ -38,6 +38,7 @@ struct product : us::entity<Product> {
 /// accept a refund without a charge and remember it, because an abandoned charge can arrive later.
 struct partners : us::effect {
   using messages = us::list<Charge, Refund, Ship>;
+  static constexpr bool in_order = false;
   explicit partners(std::string url) : url_(std::move(url)) {}
 
   void on(Charge::Reader in) {

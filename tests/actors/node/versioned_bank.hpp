@@ -32,6 +32,7 @@ inline std::atomic<bool> transfers_fail = false;
 template <class Options>
 struct transfer : understudy::effect {
   using messages = understudy::list<Pay<Options>>;
+  static constexpr bool in_order = false;
   void on(typename Pay<Options>::Reader pay) {
     if (transfers_fail) throw std::runtime_error{"the other bank is down"};
     ++(is_trial(pay.getOptions()) ? trial_transfers : real_transfers);

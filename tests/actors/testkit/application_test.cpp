@@ -126,6 +126,7 @@ TEST_P(Placement, ShowsTheCallsInTheTimeline) {
 
 struct careless_effect : effect {
   using messages = list<Add>;
+  static constexpr bool in_order = false;
   void on(Add::Reader add) {
     if (add.getAmount() == 2) throw std::runtime_error{"a bug of the effect"};
     if (add.getAmount() == 3) throw retry_after{1s};

@@ -75,6 +75,7 @@ struct delivery : us::steps<delivery, Delivery> {
 
 struct model : us::effect {
   using messages = us::list<Prompt>;
+  static constexpr bool in_order = false;
   void on(Prompt::Reader prompt, Completion::Builder out) {
     const auto response = http().post("https://model.example.com/complete", prompt.getText());
     if (response.status == 400) throw us::rejected{response.body};

@@ -34,6 +34,7 @@ bool holds_work() {
 template <storage>
 struct printer : us::effect {
   using messages = us::list<Print>;
+  static constexpr bool in_order = false;
 
   void on(Print::Reader) {
     if (holds_work()) throw std::runtime_error{"out of paper"};

@@ -17,6 +17,7 @@ namespace us = understudy;
 /// lets a child process print the signals that it has inherited.
 struct patient : us::effect {
   using messages = us::list<flows::Work>;
+  static constexpr bool in_order = false;
 
   void on(flows::Work::Reader) {
     std::mutex mutex;

@@ -14,6 +14,7 @@ namespace us = understudy;
 
 struct fetcher : us::effect {
   using messages = us::list<tally::Echo>;
+  static constexpr bool in_order = false;
   void on(tally::Echo::Reader url, tally::Count::Builder out) {
     out.setValue(http().get(url.getName()).status);
   }

@@ -21,6 +21,7 @@ namespace us = understudy;
 /// Appends the name of a transfer and the id of the effect to a file that all nodes share.
 struct printer : us::effect {
   using messages = us::list<Receipt>;
+  static constexpr bool in_order = false;
 
   void on(Receipt::Reader receipt) {
     std::ofstream file{"receipts", std::ios::app};

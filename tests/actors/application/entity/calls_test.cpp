@@ -25,6 +25,7 @@ struct stock : us::entity<Item> {
 
 struct bank : us::effect {
   using messages = us::list<Work>;
+  static constexpr bool in_order = false;
   void on(Work::Reader) { throw us::rejected{"402", "declined"}; }
 };
 

@@ -66,6 +66,7 @@ struct archive : sink {};
 
 struct mailer : us::effect {
   using messages = us::list<Mail, Note>;
+  static constexpr bool in_order = false;
   void on(Note::Reader) { behave(Behavior::REJECT); }
   void on(Mail::Reader mail, Receipt::Builder receipt) {
     behave(mail.getBehavior(), std::chrono::seconds{2});

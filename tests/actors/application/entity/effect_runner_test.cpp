@@ -14,6 +14,7 @@ std::function<void(const std::string&, std::uint32_t, std::stop_token)> on_attem
 
 struct printer : us::effect {
   using messages = us::list<Mail>;
+  static constexpr bool in_order = false;
   static constexpr unsigned concurrency = 2;
   void on(Mail::Reader) { on_attempt(std::string{id()}, attempt(), stop_token()); }
 };

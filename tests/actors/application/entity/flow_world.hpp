@@ -37,6 +37,7 @@ inline std::array<plan_script, 2> scripts;  ///< For the parent, and for its chi
 /// Receives texts such as "charge 1", "refund 1" and "mail 1".
 struct bank : us::effect {
   using messages = us::list<Release>;
+  static constexpr bool in_order = false;
   void on(Release::Reader) {}
 };
 

@@ -62,6 +62,7 @@ struct agent : us::entity<Notes> {
 /// Fails every attempt, unless a probe replaces it.
 struct outside : us::effect {
   using messages = us::list<Work, Undo>;
+  static constexpr bool in_order = false;
 
   void on(Work::Reader) { throw std::runtime_error{"attempt " + std::to_string(attempt())}; }
   void on(Undo::Reader) {}

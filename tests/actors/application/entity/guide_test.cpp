@@ -33,6 +33,7 @@ struct stock : us::entity<Stock> {
 
 struct carrier : us::effect {
   using messages = us::list<Ship>;
+  static constexpr bool in_order = false;
   void on(Ship::Reader ship) {
     if (post_to_carrier(id(), ship.getItem()) != 200) throw std::runtime_error{"try again"};
   }

@@ -17,6 +17,7 @@ using namespace std::chrono_literals;
 
 struct webhook : us::effect {
   using messages = us::list<Lookup>;
+  static constexpr bool in_order = false;
   void on(Lookup::Reader in, Pong::Builder reply) {
     reply.setNode(http().post("https://example.com/hook", in.getKey()).body);
   }

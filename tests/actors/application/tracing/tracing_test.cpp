@@ -33,6 +33,7 @@ const std::string sampled = "00-" + client_trace + "-" + client_span + "-01";
 
 struct closed_door : effect {
   using messages = list<loops::Knock>;
+  static constexpr bool in_order = false;
   void on(loops::Knock::Reader) { throw std::runtime_error{"closed"}; }
 };
 

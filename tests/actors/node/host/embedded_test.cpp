@@ -68,6 +68,7 @@ std::promise<sigset_t> mask_of_effect;
 
 struct mask_reader : us::effect {
   using messages = us::list<Work>;
+  static constexpr bool in_order = false;
 
   void on(Work::Reader) {
     sigset_t blocked;

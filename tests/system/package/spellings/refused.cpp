@@ -121,6 +121,7 @@ struct with_bare_delay : us::entity<Note> {
 
 struct with_ignored_response : us::effect {
   using messages = us::list<Get>;
+  static constexpr bool in_order = false;
   void on(Get::Reader) {
     // error: check ok
     http().post("https://example.com", "{}");

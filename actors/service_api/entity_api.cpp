@@ -291,8 +291,8 @@ call_body call_body::take_from(routed_request& call) {
   auto& request = call.request;
   call_body body{std::move(request.body),
                  names_media_type(request, "Content-Type", capnp_content_type),
-                 names_media_type(request, "Accept", capnp_content_type)};
-  if (request.method == "POST") return body;
+                 names_media_type(request, "Accept", capnp_content_type), request.method == "POST"};
+  if (body.is_posted) return body;
 
   // A URL cannot carry binary data, so a Cap'n Proto request comes as base64.
   body.bytes = call.text("request");
@@ -388,10 +388,11 @@ result<std::shared_ptr<capnp::MessageBuilder>> parse_invoke(const entity_target&
   // Decode the client's request directly into the body of the Invoke.
   auto request =
       invoke->getRoot<message::Invoke>().getBody().initAs<capnp::DynamicStruct>(handler->request);
-  const auto parsed =
-      body.is_capnp ? from_capnp(body.bytes, request)
-                    : from_json(body.bytes.empty() ? "{}" : std::string_view{body.bytes}, request);
-  if (!parsed) return parsed.error();
+  if (body.is_posted || !body.bytes.empty()) {
+    const auto parsed =
+        body.is_capnp ? from_capnp(body.bytes, request) : from_json_body(body.bytes, request);
+    if (!parsed) return parsed.error();
+  }
 
   // A cursor from the URL or from Last-Event-ID replaces the one in the request.
   if (!target.cursor) return invoke;

@@ -32,6 +32,7 @@ struct call_body {
   std::string bytes;
   bool is_capnp;
   bool accepts_capnp;
+  bool is_posted;  ///< False if the request comes from the URL, where it is optional.
 };
 
 /// Returns the time of the header `Prefer: wait=N`, or nullopt without one. Fails if the time

@@ -220,8 +220,8 @@ std::optional<http_response> admit(const route& row, routed_request& call) {
 void parse_body_and_handle(const route& row, routed_request& call) {
   if (const auto* schema = std::get_if<capnp::StructSchema>(&row.body)) {
     call.message = std::make_shared<capnp::MallocMessageBuilder>();
-    const auto parsed = from_json(call.request.body.empty() ? "{}" : call.request.body,
-                                  call.message->initRoot<capnp::DynamicStruct>(*schema));
+    const auto parsed =
+        from_json_body(call.request.body, call.message->initRoot<capnp::DynamicStruct>(*schema));
     if (!parsed) return call.reply.send(http_error(400, parsed.error().text));
   }
   row.handler(call);

@@ -59,6 +59,8 @@ typename Document::Reader read_json(std::string_view text, capnp::MessageBuilder
 /// exception that the service's key function throws for `request`.
 status check_key_fields(const service::request_type& type, capnp::AnyPointer::Reader request,
                         const std::function<bool(const capnp::StructSchema::Field&)>& is_given);
+/// Like from_json(), for the body of a request. An empty body fails, unless `out` has no fields.
+status from_json_body(std::string_view body, capnp::DynamicStruct::Builder out);
 /// Parses a request of `type` into the root of `out`, with from_json() and check_key_fields().
 status request_from_json(std::string_view text, const service::request_type& type,
                          capnp::MessageBuilder& out);

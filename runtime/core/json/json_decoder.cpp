@@ -431,8 +431,18 @@ status from_json(std::string_view text, capnp::DynamicStruct::Builder out) {
   return from_json(text, out, unknown_fields::reject);
 }
 
+status from_json_body(std::string_view body, capnp::DynamicStruct::Builder out) {
+  if (!body.empty()) return from_json(body, out);
+  const auto schema = out.getSchema();
+  if (schema.getFields().size() == 0) return done{};
+  return failure{errc::invalid_input, std::string{"the body is missing; send the fields of "} +
+                                          schema.getShortDisplayName().cStr() +
+                                          " as a JSON object, or {} for their defaults"};
+}
+
 status request_from_json(std::string_view text, const service::request_type& type,
                          capnp::MessageBuilder& out) {
+  if (text.empty()) return from_json_body(text, out.initRoot<capnp::DynamicStruct>(type.request));
   const auto document = json_document::parse(text, request_depth_max);
   if (!document) return document.error();
   const auto root = out.initRoot<capnp::DynamicStruct>(type.request);

@@ -107,11 +107,11 @@ class json_encoder {
     else if (is_document_ && json_format::is_embedded(each))
       out_ += parent.get(each).as<capnp::Text>().cStr();
     else
-      write_value(parent.get(each), json_format::encoding_of(each), depth);
+      write_value(parent.get(each), each.getType(), json_format::encoding_of(each), depth);
   }
 
-  void write_value(const capnp::DynamicValue::Reader& value, data_encoding encoding,
-                   std::size_t depth) {
+  void write_value(const capnp::DynamicValue::Reader& value, capnp::Type declared,
+                   data_encoding encoding, std::size_t depth) {
     using type = capnp::DynamicValue;
     check_size();
     switch (value.getType()) {
@@ -119,7 +119,7 @@ class json_encoder {
       case type::BOOL: out_ += value.as<bool>() ? "true" : "false"; return;
       case type::INT: write_integer(value.as<std::int64_t>()); return;
       case type::UINT: write_integer(value.as<std::uint64_t>()); return;
-      case type::FLOAT: write_float(value.as<double>()); return;
+      case type::FLOAT: write_float(value.as<double>(), declared); return;
       case type::TEXT: write_text(value.as<capnp::Text>()); return;
       case type::DATA: write_bytes(value.as<capnp::Data>(), encoding); return;
       case type::ENUM: write_enum(value.as<capnp::DynamicEnum>()); return;
@@ -140,9 +140,11 @@ class json_encoder {
     if (is_quoted) out_ += '"';
   }
 
-  void write_float(double value) {
+  void write_float(double value, capnp::Type declared) {
     // JSON has no numbers for NaN and the infinities.
-    if (std::isfinite(value))
+    if (std::isfinite(value) && declared.isFloat32())
+      write_float32(static_cast<float>(value));
+    else if (std::isfinite(value))
       fmt::format_to(std::back_inserter(out_), "{}", value);
     else if (is_document_)
       out_ += "null";
@@ -150,6 +152,17 @@ class json_encoder {
       append_string("NaN", out_);
     else
       append_string(value < 0 ? "-Infinity" : "Infinity", out_);
+  }
+
+  /// Writes the shortest digits that identify `value`, such as 0.1 for 0.100000001490116.
+  void write_float32(float value) {
+    // A parser reads the digits as a double, and rounds that again. This changes one float, for
+    // which 7.038531e-26 is the shortest form.
+    constexpr float rounded_twice = 7.038531e-26F;
+    if (std::abs(value) == rounded_twice)
+      fmt::format_to(std::back_inserter(out_), "{:.9g}", value);
+    else
+      fmt::format_to(std::back_inserter(out_), "{}", value);
   }
 
   void write_text(capnp::Text::Reader text) {
@@ -196,7 +209,7 @@ class json_encoder {
     out_ += '[';
     for (unsigned i = 0; i < list.size(); ++i) {
       if (i > 0) out_ += ',';
-      write_value(list[i], data_encoding::plain, depth);
+      write_value(list[i], list.getSchema().getElementType(), data_encoding::plain, depth);
     }
     out_ += ']';
   }

@@ -204,6 +204,7 @@ TEST_P(HttpCases, HaveTheSameStatusBodyAndHeaders) {
       {post("till/k/Work"), 500, "internal error"},
       {post("till/k/Item", R"({"valu":1})"), 400, "valu"},
       {post("till/k/Item", "{"), 400, "error"},
+      {post("till/k/Item", ""), 400, "the body is missing; send the fields of Item"},
       {post("till/k/Item", item_message(13), capnp_body), 422, "13 is unlucky"},
       {post("till/k/Item", "", capnp_body), 400, "one unpacked Cap'n Proto message"},
       {post("till/k/Item", R"({"value":4})", capnp_body), 400, "Cap'n Proto message"},

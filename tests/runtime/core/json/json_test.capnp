@@ -47,3 +47,5 @@ struct Endless {
     end @1 :Void;
   }
 }
+
+struct Nothing {}

@@ -72,6 +72,25 @@ TEST(Json, ReadsIntegersFromNumbersAndStrings) {
   EXPECT_EQ(p.value().getList()[1], 9'007'199'254'740'993u);
 }
 
+TEST(Json, WritesAFloat32WithoutFurtherDigits) {
+  const auto text = understudy::to_json(parsed{R"({"single":0.1})"}.value());
+  EXPECT_NE(text.find(R"("single":0.1,)"), std::string::npos) << text;
+
+  for (const float each : {7.038531e-26F, -7.038531e-26F, 1e-45F, 16'777'216.0F}) {
+    capnp::MallocMessageBuilder memory;
+    auto value = memory.initRoot<Everything>();
+    value.setSingle(each);
+    EXPECT_EQ(parsed{understudy::to_json(value.asReader())}.value().getSingle(), each);
+  }
+}
+
+TEST(Json, AcceptsAMissingBodyOnlyForAStructWithoutFields) {
+  capnp::MallocMessageBuilder memory;
+  EXPECT_FALSE(understudy::from_json_body("", memory.initRoot<Everything>()));
+  EXPECT_TRUE(understudy::from_json_body("{}", memory.initRoot<Everything>()));
+  EXPECT_TRUE(understudy::from_json_body("", memory.initRoot<json_test::Nothing>()));
+}
+
 TEST(Json, RejectsIntegersThatCannotBeRepresentedExactly) {
   const std::string wanted = "signed: must be an integer (beyond 2^53 in double quotes), is ";
   EXPECT_EQ(parsed{R"({"signed":1.5})"}.error(), wanted + "1.5");
@@ -209,7 +228,7 @@ TEST(Json, WritesWhatItHasRead) {
                                    R"("number":5e-324)",
                                    R"("number":"NaN")",
                                    R"("single":"-Infinity")",
-                                   R"("single":3.4028234663852886e+38)",
+                                   R"("single":3.4028235e+38)",
                                    R"("flag":false)",
                                    R"("greeting":"")",
                                    R"("color":"dark blue")",

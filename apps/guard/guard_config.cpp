@@ -43,6 +43,13 @@ void read_vip(const toml_reader& file, config& out) {
                     "kernel_lifetime_s", "flap_max", "flap_window_s", "startup_listen_ms"});
   if (!from->has("addresses") || !from->strings_or("addresses", {}).empty())
     out.addresses = understudy::read_addresses(*from);
+  // Neither value is a safe default: nodes that differ in it during an upgrade can both be active.
+  if (!from->has("safety"))
+    from->fail("safety",
+               "missing; write safety = \"lease\", which needs three nodes and keeps at most one "
+               "active, or safety = \"heartbeat\", with which a network partition makes two nodes "
+               "active. Running nodes of a file without this key use \"heartbeat\"; stop them all "
+               "before you change that");
   out.safety = from->choice_or("safety", {"heartbeat", "lease"}, "heartbeat") == "lease"
                    ? safety::lease
                    : safety::heartbeat;

@@ -222,10 +222,8 @@ int set_maintenance(const config& settings, const std::string& name, bool enable
     return current != nullptr && current != node;
   };
   if (exit_code == exit_ok && steps_down && !await(handover_timeout, has_moved))
-    understudy::print_line(
-        "warning: {} is in maintenance, and no other node reports itself as active; run guard "
-        "status",
-        name);
+    return understudy::report_failure(
+        name + " is in maintenance, but no other node reports itself as active; run guard status");
   return exit_code;
 }
 

@@ -14,7 +14,7 @@ name = "web"
 
 [vip]
 addresses = ["10.0.0.100/24", "fd00::100/64"]
-
+safety = "heartbeat"
 [[node]]
 name = "a"
 address = "127.0.0.1:7101"
@@ -76,9 +76,14 @@ TEST(GuardConfig, NeedsNoInterfaceWithAnEmptyListOfAddresses) {
 }
 
 TEST(GuardConfig, RefusesAListeningTimeThatALeaseMakesNeedless) {
-  const auto text = config_with("[vip]", "[vip]\nsafety = \"lease\"\nstartup_listen_ms = 5");
+  const auto text = config_with("\"heartbeat\"", "\"lease\"\nstartup_listen_ms = 5");
   EXPECT_NE(error_of(text).find("vip.startup_listen_ms: has no effect"), std::string::npos);
   EXPECT_EQ((*parse(valid_config, "guard.toml")).timing.startup_listen, 10s);
+}
+
+TEST(GuardConfig, RequiresAChoiceOfSafety) {
+  const auto error = error_of(config_with("safety = \"heartbeat\"", ""));
+  EXPECT_NE(error.find("vip.safety: missing; write safety = "), std::string::npos) << error;
 }
 
 TEST(GuardConfig, ReportsEachErrorInOneLineWithFileLineAndKey) {
@@ -104,8 +109,7 @@ TEST(GuardConfig, ReportsEachErrorInOneLineWithFileLineAndKey) {
        "guard.toml:15: node.name: another node is called \"a\""},
       {config_with("127.0.0.1:7102", "127.0.0.1:7101"),
        "guard.toml:16: node.address: 127.0.0.1:7101 is taken by node a's address"},
-      {config_with("[\"10.0.0.100/24\", \"fd00::100/64\"]",
-                   "[\"10.0.0.100/24\"]\nsafety = \"lease\""),
+      {config_with("heartbeat", "lease"),
        "guard.toml:1: vip.safety: \"lease\" needs three nodes, so that a majority is left when one "
        "fails; the third may be a witness"},
       {config_with("127.0.0.1:7102", "10.0.0.2:7102"),

@@ -17,7 +17,8 @@ using testing::HasSubstr;
 
 struct GuardCommands : testing::Test {
   GuardCommands() {
-    std::ofstream{file} << "[cluster]\nname = \"web\"\n[vip]\naddresses = [\"10.0.0.100/24\"]\n"
+    std::ofstream{file} << "[cluster]\nname = \"web\"\n[vip]\nsafety = 'heartbeat'\naddresses = "
+                           "[\"10.0.0.100/24\"]\n"
                            "[[node]]\nname = \"a\"\naddress = \"127.0.0.1:7101\"\n"
                            "admin = \"127.0.0.1:1\"\ndata = \"a\"\ninterface = \"e0\"\n"
                            "[[node]]\nname = \"b\"\naddress = \"127.0.0.1:7102\"\ndata = \"b\"\n"
@@ -55,12 +56,12 @@ TEST_F(GuardCommands, WarnOfProgramsThatOtherUsersCanChange) {
     std::filesystem::permissions(path, static_cast<std::filesystem::perms>(mode));
     return "['" + path + "']";
   };
-  std::ofstream{file} << "[cluster]\nname = 'web'\n[vip]\naddresses = []\n[hook]\nactive = "
-                      << script("open-hook", 0777) << "\nfault = " << script("safe-hook", 0755)
-                      << "\n[server.web.check]\ntype = 'command'\ncommand = "
-                      << script("open-check", 0775) << "\n[[node]]\nname = 'a'\ndata = '"
-                      << directory.path()
-                      << "/a'\naddress = '127.0.0.1:" << understudy::free_ports(1)[0] << "'\n";
+  std::ofstream{file}
+      << "[cluster]\nname = 'web'\n[vip]\nsafety = 'heartbeat'\naddresses = []\n[hook]\nactive = "
+      << script("open-hook", 0777) << "\nfault = " << script("safe-hook", 0755)
+      << "\n[server.web.check]\ntype = 'command'\ncommand = " << script("open-check", 0775)
+      << "\n[[node]]\nname = 'a'\ndata = '" << directory.path()
+      << "/a'\naddress = '127.0.0.1:" << understudy::free_ports(1)[0] << "'\n";
   test::program node{GUARD_PROGRAM, {"run", "--config", file, "--node", "a"}};
   ASSERT_TRUE(node.line_with("a is up")) << node.output();
   node.signal(SIGTERM);
@@ -76,7 +77,9 @@ TEST_F(GuardCommands, CheckRefusesKeysWithoutEffect) {
   for (const auto& [line, error] : {std::pair{"lease_ms = 5000", "vip.lease_ms: has no effect"},
                                     {"preempt_delay_ms = 5", "vip.preempt_delay_ms: has no effect"},
                                     {"[hook]\nfence = []", "hook.fence: names no program"}}) {
-    std::ofstream{file} << "[cluster]\nname = \"web\"\n[vip]\naddresses = []\n" << line << "\n";
+    std::ofstream{file}
+        << "[cluster]\nname = \"web\"\n[vip]\nsafety = 'heartbeat'\naddresses = []\n"
+        << line << "\n";
     const auto checked = run({"check", "--config", file});
     EXPECT_EQ(checked.code, 2);
     EXPECT_THAT(checked.output, HasSubstr(error));

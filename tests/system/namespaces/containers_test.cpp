@@ -259,7 +259,8 @@ TEST_F(Containers, CertificatesCoverAdvertisedAndListedNames) {
 
 TEST_F(Containers, GuardWaitsForItsPeersNameAndFollowsItsIpAddress) {
   std::string text =
-      "[cluster]\nname = \"web\"\nprofile = \"lan\"\nanonymous = \"read\"\n[vip]\naddresses = "
+      "[cluster]\nname = \"web\"\nprofile = \"lan\"\nanonymous = \"read\"\n[vip]\nsafety = "
+      "'heartbeat'\naddresses = "
       "[\"10.77.0.100/24\"]\n";
   for (const std::string node : {"a", "b"})
     text += "[[node]]\nname = \"" + node + "\"\naddress = \"" + node +

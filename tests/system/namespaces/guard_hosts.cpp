@@ -73,6 +73,7 @@ void guard_hosts::write_config(const guard_options& options) {
   std::ofstream file{config_};
   file << "[cluster]\nname = \"test\"\nprofile = \"local\"\ninsecure = true\n\n[vip]\naddresses = "
        << (options.has_address ? "[\"" + std::string{address} + "/24\"]\n" : "[]\n") << options.vip
+       << (options.vip.find("safety") == std::string::npos ? "safety = \"heartbeat\"\n" : "")
        << "\n"
        << options.extra_tables << "\n";
   int number = 0;

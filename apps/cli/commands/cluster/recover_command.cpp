@@ -45,6 +45,15 @@ class cluster_survey {
       if (each.getReachable()) statuses_[each.getNode()] = each.getStatus();
   }
 
+  /// Fails with the verdict of `status` if that is "unavailable".
+  status check_availability() {
+    const auto verdict = arena_.getRoot<message::ClusterStatus>().asReader().getVerdict();
+    if (verdict.getLevel() != "unavailable") return done{};
+    return failure{errc::unreachable,
+                   fmt::format("the cluster is still unavailable: {}; {}",
+                               verdict.getReason().cStr(), verdict.getNextStep().cStr())};
+  }
+
   result<metadata::recovery_plan> plan(const std::vector<std::string>& lost) {
     if (!statuses_.empty()) return metadata::plan_recovery(*found_.view, lost, statuses_);
     return failure{errc::invalid_input,
@@ -145,6 +154,15 @@ bool await_recovery(const cluster_config& config, const config_schema& schema) {
   return false;
 }
 
+/// Waits for the verdict, because a majority need not serve: its replicas may be damaged.
+status await_availability(const cluster_config& config, const config_schema& schema,
+                          unsigned surveys_max) {
+  for (unsigned i = 1;; ++i, std::this_thread::sleep_for(survey_interval)) {
+    auto available = cluster_survey{config, schema}.check_availability();
+    if (available || i == surveys_max) return available;
+  }
+}
+
 /// Asks the operator, and starts the recovery unless `plan` is empty.
 status start_recovery(const app& application, const cluster_config& config,
                       const recover_options& options, const metadata::recovery_plan& plan) {
@@ -170,6 +188,9 @@ int run_recover_command(const app& application, const cluster_config& config,
   if (!await_recovery(config, schema))
     return report_failure("the recovery has not finished; run `status`, and follow its advice");
   if (!(*plan).postponed.empty()) return report_failure(describe_postponed(*plan));
+  const auto surveys_max = (*plan).order.groups.empty() ? loading_surveys_max : pending_surveys_max;
+  if (const auto available = await_availability(config, schema, surveys_max); !available)
+    return report_failure(available.error().text);
   print_line(
       "Every partition has a majority. The cluster rebuilds any missing replicas by itself, unless "
       "the moves are paused. If too few nodes remain for that, add nodes with `run --join`.");

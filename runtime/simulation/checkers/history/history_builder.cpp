@@ -52,6 +52,15 @@ maybe_error history_builder::validate(const history_event& event) {
     return "time_ns: decreases from " + std::to_string(*latest_ns_) + " to " +
            std::to_string(*event.time_ns);
   }
+
+  // An operation without a key would be checked apart from the others, which could hide a stale
+  // read. A completion has the key of its invocation.
+  if (history_.empty()) has_keys_ = event.key.has_value();
+  if (event.type == event_type::invoke && event.key.has_value() != has_keys_) {
+    return std::string{has_keys_ ? "key: is missing, but the first event has one"
+                                 : "key: is given, but the first event has none"} +
+           "; give a key to all operations, or to none";
+  }
   return {};
 }
 

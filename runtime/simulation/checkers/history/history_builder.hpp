@@ -57,6 +57,7 @@ class history_builder {
   history history_;
   std::map<std::int64_t, history::index> pending_;
   std::optional<std::int64_t> latest_ns_;
+  bool has_keys_ = false;  ///< True if the first event has a key.
 };
 
 }  // namespace understudy::checkers

@@ -31,9 +31,9 @@ TEST(HistoryFile, ParsesOperationsAndOutcomes) {
 
 {"process":0,"type":"fail","f":"cas","key":"x","value":[1,"b"],"time_ns":7,"error":{"code":[2,[3]]}}
 {"process":1,"type":"ok","f":"read","key":"x","value":2.0,"time_ns":9}
-{"process":1,"type":"invoke","f":"write","key":null,"value":null}
+{"process":1,"type":"invoke","f":"write","key":"","value":null}
 {"process":1,"type":"info","f":"write"}
-{"process":1,"type":"invoke","f":"read"})");
+{"process":1,"type":"invoke","f":"read","key":"x"})");
   ASSERT_TRUE(h) << h.error().text;
   ASSERT_EQ((*h).size(), 4u);
   const auto& cas = (*h)[0];
@@ -48,6 +48,18 @@ TEST(HistoryFile, ParsesOperationsAndOutcomes) {
   EXPECT_EQ((*h)[2].key, "");
   EXPECT_EQ((*h)[2].completed_at, operation::never);
   EXPECT_EQ((*h)[3].outcome, operation_outcome::open);
+}
+
+TEST(HistoryFile, RejectsAKeyInOnlySomeOperations) {
+  const std::string keyed = R"({"process":1,"type":"invoke","f":"read","key":"x"})"
+                            "\n";
+  const std::string cure = "; give a key to all operations, or to none";
+  EXPECT_EQ(error_of(keyed + R"({"process":2,"type":"invoke","f":"read","Key":"x"})"),
+            "h.json:2: key: is missing, but the first event has one" + cure);
+  EXPECT_EQ(error_of(invoke_write + keyed),
+            "h.json:2: key: is given, but the first event has none" + cure);
+  EXPECT_EQ(error_of(invoke_write + R"({"process":1,"type":"invoke","f":"read","key":null})"),
+            "accepted");
 }
 
 TEST(HistoryFile, RejectsMalformedJson) {

@@ -41,6 +41,7 @@ struct NodeStatus {
   instances @25 :List(Instance);
   # Of the actors that run on each node: this node's own instances, and those that it has lately
   # chosen for a call or avoids. Absent if the program has no such actor.
+  machine @26 :Text;           # From the variable UNDERSTUDY_MACHINE. Absent without it.
 
   struct Instance {
     actor @0 :Text;

@@ -3,6 +3,7 @@
 #include "runtime/caf/call_on_loop.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/config/program_state.hpp"
 #include "runtime/live/file_modes.hpp"
 #include "runtime/live/live_executor.hpp"
 #include "runtime/live/net/datagrams/live_busy_heartbeat.hpp"
@@ -233,6 +234,7 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   // Describe the node and its cluster.
   context->cluster = cluster.name;
   context->name = self_config.name;
+  if (const char* machine = find_variable("UNDERSTUDY_MACHINE")) context->machine = machine;
   context->id = node_id_of(self_config.name);
   // A random, nonzero id for this start of the node.
   context->incarnation = context->ports.random->next() | 1;

@@ -41,6 +41,7 @@ class crash_ledger;
 class disk_limit;
 class memory_limit;
 class node_settings;
+class passed_logins;
 class request_scheduler;
 class telemetry;
 class user_directory;
@@ -92,6 +93,8 @@ struct node_access {
   std::shared_ptr<node_settings> settings;
   /// The program's app::authenticate. May be empty.
   authenticate_hook authenticate = {};
+  /// The credentials that `authenticate` has accepted. Null without that hook.
+  std::shared_ptr<passed_logins> passed = {};
 
   /// Returns true if the node's connections use TLS, which they never do in a simulation.
   bool uses_tls() const { return certificates != nullptr; }
@@ -102,7 +105,8 @@ struct node_context final : node_info {
   /// Creates a context without limits, logins and exported telemetry.
   node_context();
 
-  std::string cluster;            ///< The name of the cluster.
+  std::string cluster;  ///< The name of the cluster.
+  std::string machine;  ///< From the variable UNDERSTUDY_MACHINE, or empty. Only for reports.
   std::uint64_t incarnation = 0;  ///< Differs for each start of the node, and is then never 0.
   understudy::timing timing;      ///< The heartbeat intervals and timeouts.
   understudy::ports ports;        ///< The node's interfaces to time, randomness and I/O.

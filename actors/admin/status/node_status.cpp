@@ -182,6 +182,7 @@ void fill_node_status(message::NodeStatus::Builder status, const node_context& n
   status.setNode(node.name);
   status.setCluster(node.cluster);
   status.setVersion(std::string{version_string});
+  if (!node.machine.empty()) status.setMachine(node.machine);
   if (const auto id = node.identity->id(); !id.is_none())
     status.setClusterId(format_cluster_id(id));
   status.setUptimeMillis(static_cast<std::uint64_t>(

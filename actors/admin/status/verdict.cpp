@@ -11,6 +11,7 @@
 
 #include "actors/admin/status/backend_findings.hpp"
 #include "actors/admin/status/key_option.hpp"
+#include "runtime/core/printable.hpp"
 #include "runtime/node/cluster/distrusted_addresses.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/findings/cluster_findings.hpp"
@@ -20,6 +21,7 @@
 #include "runtime/node/wall_clocks.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
@@ -594,6 +596,21 @@ void add_idle_processes(const cluster_health& health, finding_list& found) {
   found.push_back(findings::idle_processes(health.processes, partitions, executors));
 }
 
+/// Warns about nodes that an orchestrator has put on one machine, where they fail together.
+void add_shared_machines(const cluster_health& health, finding_list& found) {
+  std::map<std::string, findings::node_names> machines;
+  for (const auto& each : health.nodes)
+    if (each.status && each.status->hasMachine())
+      machines[each.status->getMachine()].push_back(each.name);
+
+  for (const auto& [machine, nodes] : machines)
+    if (nodes.size() > 1)
+      found.emplace_back(finding_code::zone_imbalance, nodes,
+                         fmt::format("{} run on the machine {}, and would fail together",
+                                     fmt::join(nodes, ", "), printable(machine)),
+                         "add a machine if none is free, and move the nodes apart, one at a time");
+}
+
 finding healthy_finding(const cluster_health& health) {
   const auto count = std::ranges::count(health.nodes, true, &node_health::is_member);
   return findings::ok(static_cast<std::size_t>(count), health.moves);
@@ -662,6 +679,7 @@ std::vector<finding> findings_of(const cluster_health& health) {
     add_failed_requests(health, found);
     add_entity_findings(health, found);
     add_idle_processes(health, found);
+    add_shared_machines(health, found);
   }
 
   // Warnings alone leave the cluster healthy.

@@ -22,7 +22,7 @@ replicas: 3
 founders: 3
 
 init:
-  # With true, a Job runs the command `init`. Set false once the cluster exists, so that pods without their volumes wait.
+  # With true, a Job runs the command `init` at the installation. With GitOps, set false after the first sync.
   enabled: true
 
 memberCheck:

@@ -104,6 +104,8 @@ class Scenario:
         self._expect_error(f"{template},replicas=1", "founders")
         self._expect_error(f"{template},config=[service", "TOML")
         expect("kind: Job" not in self.shell(f"{template},init.enabled=false,memberCheck.enabled=false"), "a Job cannot be turned off")
+        expect("component: init" in self.shell(template), "no Job creates the cluster")
+        expect("component: init" not in self.shell(f"{template} --is-upgrade"), "an upgrade could create an empty cluster")
         expect("0.2.0@sha256:0a" in self.shell(f"{template},image.digest=sha256:0a"), "the image has no digest")
         expect("chat-port" in self.shell(f"{template},frontends[0].name=chat_port,frontends[0].port=7000"), "a port has no valid name")
 
@@ -112,7 +114,8 @@ class Scenario:
         own_image = block("own image").replace("shop", "orders")
         (self._workstation / "values.yaml").write_text(guide("values.yaml") + own_image + SMALL + PARTNERS)
         restricted = "kubectl label namespace shop pod-security.kubernetes.io/enforce=restricted\n"
-        self._change(guide("install").replace("helm install", restricted + "helm install") + guide("certificates"))
+        install = guide("install").replace("--role operate", "--role operate --group managers")
+        self._change(install.replace("helm install", restricted + "helm install") + guide("certificates"))
         self.shell("""kubectl -n shop wait --for=condition=complete --timeout=180s job --all
             kubectl create namespace clients
             until kubectl -n clients get serviceaccount/default; do sleep 1; done

@@ -62,6 +62,11 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            # Lets `status` report pods that share a machine. The key `host` would also move replicas.
+            - name: UNDERSTUDY_MACHINE
+              valueFrom:
+                fieldRef:
+                  fieldPath: spec.nodeName
             - name: UNDERSTUDY_CONFIG
               value: /etc/understudy/config/cluster.toml
             {{- with .Values.env }}

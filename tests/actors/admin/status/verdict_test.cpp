@@ -193,6 +193,17 @@ TEST_F(Verdict, WarnsOfProcessesThatOutnumberThePartitionsOnlyIfTheyShareAHost) 
   EXPECT_EQ(warnings(), "");
 }
 
+TEST_F(Verdict, WarnsAboutNodesOnOneMachine) {
+  report("a", "abc", raft("leader", "a")).setMachine("m1");
+  report("b", "abc", raft("follower", "a")).setMachine("m2");
+  auto third = report("c", "abc", raft("follower", "a"));
+  third.setMachine("m3");
+  EXPECT_EQ(codes(), "ok");
+  third.setMachine("m1");
+  EXPECT_THAT(findings_of(health()).back().reason, HasSubstr("a, c run on the machine m1"));
+  EXPECT_THAT(verdict(), StartsWith("healthy"));
+}
+
 TEST_F(Verdict, NamesAParkedTaskOfAnyVersionOnce) {
   report_healthy_raft();
   auto status = report("b", "abc", raft("follower", "a"));

@@ -48,6 +48,7 @@
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/node/crashes/parking.hpp"
+#include "runtime/node/crashes/passed_logins.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/settings/node_settings.hpp"
@@ -467,6 +468,8 @@ caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
   node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                   disk_limit::log_reserve_of(complete));
   node->access.authenticate = shared.application.authenticate;
+  if (node->access.authenticate)
+    node->access.passed = std::make_shared<passed_logins>(node->ports.disk, node->ports.executor);
   load_crashes(*node, shared.application.version,
                start_values_of(origin_of(*shared.config).shared_settings, shared.config.get()));
 

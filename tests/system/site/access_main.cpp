@@ -1,5 +1,5 @@
 // The program of access_test.py, with a receiver of each kind. With the variable ACCESS_HOOK, the
-// header X-Login names the end user.
+// header X-Login names the end user. A name that starts with "crash" crashes the hook.
 #include <understudy/app.hpp>
 
 #include <cstdlib>
@@ -74,6 +74,7 @@ us::service record_service() {
 std::optional<us::principal> identify(const us::request_headers& headers) {
   const auto name = headers.get("X-Login");
   if (!name) return std::nullopt;
+  if (name->starts_with("crash")) std::abort();
   return us::principal{std::string{*name}};
 }
 

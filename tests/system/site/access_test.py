@@ -200,6 +200,23 @@ class Omissions(unittest.TestCase):
                 self.assertEqual(site.wait_until("the answer", lambda: site.visit("GET", "/board/" + key)[1].get("value")), status, url)
 
 
+class Crashes(unittest.TestCase):
+    def test_tokens_that_crash_the_hook_lock_out_no_token_that_has_passed_it(self):
+        with Site() as site:
+            def visit(name):
+                return site.visit("GET", "/board/b/Get", name=name)[0]
+
+            self.assertEqual(visit("ann"), 200)
+            cache = site.directory / "a" / "passed-logins.cache"
+            site.wait_until("the file", lambda: cache.stat().st_size > 0)
+            for name in ("crash1", "crash2"):
+                self.assertIsNone(visit(name))
+                site.processes["a"].wait(PATIENCE_S)
+                site.start("a", env=site.environment)
+                site.wait_until_ready()
+            self.assertEqual([visit(name) for name in ("ann", "crash1", "crash3")], [200, 500, 500])
+
+
 class Keys(unittest.TestCase):
     def write(self, site, name, reply_bytes, key=None):
         return site.visit("POST", "/note/n/Add", {"amount": reply_bytes}, name, **{"Idempotency-Key": key or str(uuid.uuid4())})[0]

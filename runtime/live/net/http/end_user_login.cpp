@@ -4,6 +4,7 @@
 
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/node/crashes/parking.hpp"
+#include "runtime/node/crashes/passed_logins.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 
 #include <fmt/format.h>
@@ -18,17 +19,16 @@ std::string_view without_leading_spaces(std::string_view text) {
   return text.substr(std::min(text.find_first_not_of(' '), text.size()));
 }
 
-/// Names the hook's run for `request`. The key is a hash of the client's credential, so that a
-/// crash parks only that credential, and no report shows it.
-running_work work_of_authenticate(const http_request& request) {
+/// Returns the key of the hook's run for `request`. It is a hash of the client's credential, so
+/// that a crash parks only that credential, and no report shows it.
+std::string key_of_credential(const http_request& request) {
   const request_headers headers{request};
   std::string credential{headers.get("Authorization").value_or("")};
   credential.append("\n").append(headers.get("Cookie").value_or(""));
   // Without these two, the credential may be in any header, such as X-Api-Key.
   if (credential == "\n")
     for (const auto& [name, value] : request.headers) credential.append(name).append(value);
-  return running_work::of_request("authenticate", fmt::format("{:016x}", key_hash(credential)),
-                                  sender_id_of({}, request.peer));
+  return fmt::format("{:016x}", key_hash(credential));
 }
 
 /// Returns the response to `request` after the hook has thrown an exception for `cause`.
@@ -76,11 +76,16 @@ std::optional<std::string_view> request_headers::cookie(std::string_view name) c
 }
 
 std::optional<http_response> identify_end_user(const node_context& node, http_request& request) {
-  const auto work = work_of_authenticate(request);
-  if (const auto parked = check_parked(node, work))
-    return parked->reason == message::Reason::PARKED
-               ? http_failure(500, "rejected", "parked", parked->text())
-               : http_failure(503, "rejected", "overloaded", parked->text());
+  const auto key = key_of_credential(request);
+  const auto work = running_work::of_request("authenticate", key, sender_id_of({}, request.peer));
+  auto& passed = *node.access.passed;
+  if (const auto parked = check_parked(node, work)) {
+    if (parked->reason != message::Reason::PARKED)
+      return http_failure(503, "rejected", "overloaded", parked->text());
+    // The crashes of other credentials are no evidence against one that has passed the hook.
+    if (!passed.contains(work.subject.key) || has_key_crashed(node, work.handler, key))
+      return http_failure(500, "rejected", "parked", parked->text());
+  }
 
   try {
     const work_scope blamed{*node.ports.crash_recorder, work};
@@ -88,6 +93,7 @@ std::optional<http_response> identify_end_user(const node_context& node, http_re
     if (!user) return std::nullopt;
     if (const auto valid = validate_principal(*user); !valid)
       throw std::invalid_argument{"it has returned an invalid principal: " + valid.error().text};
+    passed.add(work.subject.key);
     request.end_user = std::move(user);
     return std::nullopt;
   } catch (...) {

@@ -3,9 +3,13 @@
 #include "actors/service_api/openapi.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/transport/entity_path.hpp"
+#include "runtime/live/live_executor.hpp"
+#include "runtime/live/posix/live_disk.hpp"
+#include "runtime/node/crashes/passed_logins.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "tests/actors/admin/http/admin_fixture.hpp"
 #include "tests/support/manual_node.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -51,6 +55,7 @@ struct Routes : AdminApi {
   http_response send(const route& row, const std::function<void(http_request&)>& edit) {
     http_request request{std::string{row.method}, row.path, "", {}, {{"Test-User", "ann"}}};
     if (row.has(route::event_stream)) request.headers["Accept"] = "text/event-stream";
+    if (std::holds_alternative<capnp::StructSchema>(row.body)) request.body = "{}";
     edit(request);
     if (row.has(route::by_first_parameter))
       if (const std::string first{row.parameters[0].name}; !request.query.contains(first))
@@ -66,6 +71,15 @@ struct Routes : AdminApi {
   std::vector<route> rows;
   std::atomic<bool> removes_users = false;
 };
+
+TEST_F(Routes, RefuseAMissingBody) {
+  for (const auto& row : rows) {
+    if (!std::holds_alternative<capnp::StructSchema>(row.body)) continue;
+    const auto response = send(row, [](auto& out) { out.body.clear(); });
+    EXPECT_EQ(response.status, 400) << row.path;
+    EXPECT_THAT(response.body, HasSubstr("the body is missing"));
+  }
+}
 
 TEST_F(Routes, AdmitOnlyTheirRolesAndCallers) {
   for (int index = 0; const auto& row : rows) {
@@ -126,6 +140,8 @@ struct RoutesWithHook : Routes, testing::WithParamInterface<bool> {
     ASSERT_TRUE(table.add({"shop", user_role::write, {}, {hash_secret(secret + "2")}}));
     if (has_users()) access.users->replace(std::move(table));
     access.authenticate = [this](const request_headers& headers) { return identify(headers); };
+    access.passed = std::make_shared<passed_logins>(*live_disk::open_directory(directory.path()),
+                                                    std::make_shared<live_executor>());
 
     for (auto& row : rows)
       row.handler = [](const routed_request& call) {
@@ -162,6 +178,7 @@ struct RoutesWithHook : Routes, testing::WithParamInterface<bool> {
     return {"Authorization", "Bearer " + token};
   }
 
+  const temporary_directory directory;
   const std::string secret = generate_secret();
   std::atomic<int> hook_calls = 0;
 };

@@ -20,6 +20,10 @@ struct account : us::entity<Account> {
   static constexpr bool public_state = true;  // Clients may read and watch the balance.
   static constexpr std::int64_t balance_max = 1'000'000'000;
 
+  // A deposit creates money, so only somebody who has received that money may send it.
+  bool allow(const us::principal&) const { return true; }
+  bool allow(const us::principal& who, Deposit::Reader) const { return who.is_in("cashiers"); }
+
   void on(Deposit::Reader deposit) {
     if (deposit.getAmount() <= 0) throw us::rejected{"the amount must be positive"};
     if (deposit.getAmount() > balance_max - read().getBalance())

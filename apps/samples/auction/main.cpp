@@ -8,8 +8,8 @@ namespace {
 
 namespace us = understudy;
 
-/// Returns the key `trust_names` of the table `[demo]`. It lets anybody bid as anybody, so it is
-/// refused if the cluster has users, or if another machine can reach the page.
+/// Returns the key `trust_names` of the table `[demo]`. It lets anybody bid as anybody and deposit
+/// play money, so it is refused if the cluster has users, or if another machine can reach the page.
 bool read_trust_names(const us::toml_reader& file, const us::cluster_config& cluster) {
   const auto demo = file.table("demo");
   if (!demo) return false;
@@ -27,7 +27,7 @@ bool read_trust_names(const us::toml_reader& file, const us::cluster_config& clu
 std::optional<us::principal> trust_name(const us::request_headers& headers) {
   const auto name = headers.get("Bidder");
   if (!name) return std::nullopt;
-  us::principal bidder{std::string{*name}};
+  us::principal bidder{std::string{*name}, {"cashiers"}};
   if (bidder.name.empty() || bidder.name.find(',') != bidder.name.npos)
     throw us::forbidden{"a name must not be empty, or contain a comma"};
   return bidder;

@@ -102,13 +102,21 @@ struct reception : us::actor {
   }
 };
 
+/// Returns true if no other machine can reach the page of `node`.
+inline bool is_local(const us::node_config& node) {
+  const auto page = node.frontends.find("http");
+  return page == node.frontends.end() || page->second.is_loopback();
+}
+
 /// Returns the `key` of the table `[login]`, or an empty string if there is no such table.
-inline std::string read_key(const us::toml_reader& file) {
+inline std::string read_key(const us::toml_reader& file, const us::cluster_config& cluster) {
   const auto login = file.table("login");
   if (!login) return {};
   login->allow_only({"key"});
   const auto key = login->with_variables().string("key");
   if (key.size() < 32) login->fail("key", "must have at least 32 bytes");
+  if (key.starts_with("only for this demo") && !std::ranges::all_of(cluster.nodes, is_local))
+    login->fail("key", "is public, so it needs `http` on loopback; write \"${CHAT_KEY}\" here");
   return key;
 }
 

@@ -18,6 +18,7 @@ int main(int argc, char** argv) {
         .pages = {{"/", page}, {"/chat", page}},
         .authenticate = [key](auto& headers) { return chat_rooms::authenticate(headers, key); },
         .config_tables = {"login"},
-        .read_config = [&key](auto& file, auto&) { key = chat_rooms::read_key(file); }};
+        .read_config = [&key](auto& file,
+                              auto& nodes) { key = chat_rooms::read_key(file, nodes); }};
   });
 }

@@ -3,7 +3,7 @@ using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("order_shop");
 
 # The states of the entities.
-struct Product { stock @0 :UInt32; }
+struct Product { stock @0 :UInt32; price @1 :UInt32; }
 struct Order {
   sku @0 :Text;
   count @1 :UInt32;
@@ -13,8 +13,8 @@ struct Order {
 }
 
 # To a product.
-struct Restock { count @0 :UInt32; }
-struct Reserve { count @0 :UInt32; }
+struct Restock { count @0 :UInt32; price @1 :UInt32; }  # Without a price, the product keeps its own.
+struct Reserve { count @0 :UInt32; total @1 :UInt32; }
 
 # To an order.
 struct Place { sku @0 :Text; count @1 :UInt32; total @2 :UInt32; }

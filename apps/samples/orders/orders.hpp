@@ -18,18 +18,27 @@ namespace us = understudy;
 using std::chrono_literals::operator""h, std::chrono_literals::operator""min,
     std::chrono_literals::operator""s;
 
-/// The stock of one product. The key is the product's SKU.
+/// The stock and the price of one product. The key is the product's SKU.
 struct product : us::entity<Product> {
   using requests = us::list<Restock>;
   using messages = us::list<Reserve>;
   static constexpr bool public_state = true;
 
+  // Anybody may look at a product, and only a manager may change it.
+  bool allow(const us::principal&) const { return true; }
+  bool allow(const us::principal& who, Restock::Reader) const { return who.is_in("managers"); }
+
   void on(Restock::Reader in) {
     if (in.getCount() > UINT32_MAX - read().getStock()) throw us::rejected{"too much stock"};
     edit().setStock(read().getStock() + in.getCount());
+    if (in.getPrice() > 0) edit().setPrice(in.getPrice());
   }
   void on(Reserve::Reader in) {
     if (read().getStock() < in.getCount()) throw us::rejected{"sold out"};
+    // The customer has only agreed to the total. A lower one could even skip the approval.
+    const auto total = std::uint64_t{read().getPrice()} * in.getCount();
+    if (total == 0) throw us::rejected{"the product has no price"};
+    if (total != in.getTotal()) throw us::rejected{"the total must be " + std::to_string(total)};
     edit().setStock(read().getStock() - in.getCount());
   }
 };
@@ -116,7 +125,11 @@ struct order : us::steps<order, Order> {
   }
 
   // A step succeeds once its messages are done, and fails if one of them is not.
-  void reserve() { send<Reserve>(us::ref<product>{read().getSku()}).setCount(read().getCount()); }
+  void reserve() {
+    auto wanted = send<Reserve>(us::ref<product>{read().getSku()});
+    wanted.setCount(read().getCount());
+    wanted.setTotal(read().getTotal());
+  }
   void release() { send<Restock>(us::ref<product>{read().getSku()}).setCount(read().getCount()); }
 
   void ask_manager() {
@@ -148,10 +161,10 @@ struct order : us::steps<order, Order> {
   void finished(const us::ending& end) {
     auto placed = reply<Placed>(read().getRequest());
     if (end.done()) return placed.setOutcome(Placed::Outcome::SHIPPED);
-    placed.setOutcome(end.abandoned()         ? Placed::Outcome::UNDER_REVIEW
-                      : end.is_cancelled      ? Placed::Outcome::CANCELLED
-                      : end.step == "reserve" ? Placed::Outcome::SOLD_OUT
-                                              : Placed::Outcome::DECLINED);
+    placed.setOutcome(end.abandoned()            ? Placed::Outcome::UNDER_REVIEW
+                      : end.is_cancelled         ? Placed::Outcome::CANCELLED
+                      : end.reason == "sold out" ? Placed::Outcome::SOLD_OUT
+                                                 : Placed::Outcome::DECLINED);
     placed.setReason(end.reason);
     log("not shipped: " + end.reason);
   }

@@ -11,7 +11,7 @@ import argparse, concurrent.futures, contextlib, json, pathlib, re, socket, stat
 
 sys.dont_write_bytecode = True
 import speed
-from speed import ORDER, ORDERS, order_path, wrk
+from speed import MANAGER, ORDER, ORDERS, order_path, wrk
 
 
 def order_ms(cluster, delay_s=0):
@@ -43,7 +43,7 @@ def mixed(cluster):
         watchers = pool.map(lambda key: watch(cluster, key), range(100))
         orders = pool.map(lambda i: order_ms(cluster, i / 20), range(20 * options.seconds))
         sending = pool.submit(wrk, cluster, order_path(), ORDER.replace("tea", "none"), 32, 10**9)
-        plain = wrk(cluster, ORDERS + "product/pKEY/Restock", '{"count":1}', 32, 1000)
+        plain = wrk(cluster, ORDERS + "product/pKEY/Restock", '{"count":1}', 32, 1000, headers=MANAGER)
         list(watchers)
         return {"plain calls/s": plain[0], "sending calls/s": sending.result()[0], "one order, ms": statistics.median(orders)}
 

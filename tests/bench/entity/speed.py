@@ -10,6 +10,7 @@ sys.path.append(str(HERE.parents[1] / "support"))
 from cluster import Cluster
 
 ORDERS = "/api/v1/services/orders/"
+MANAGER = {"Understudy-Caller": "mia", "Understudy-Groups": "managers"}
 AMOUNT, ORDER = '{"amount":1}', '{"sku":"tea","count":1,"total":20}'
 prefixes = itertools.count()
 
@@ -35,13 +36,15 @@ def drain(cluster):
         json.loads(cluster.get(node, "/api/v1/status"))["outboxes"][0]["messages"] == 0 for node in "abc"))
 
 
-def wrk(cluster, path, body, clients, keys=100_000, seconds=None, *, is_keyed=False, node="a", failure_share_max=0):
+def wrk(cluster, path, body, clients, keys=100_000, seconds=None, *, is_keyed=False, node="a", failure_share_max=0,
+        headers=None):
     """Returns the rate, and the median and p99 in ms. KEY in `path` counts up to `keys`, and then starts again. With `is_keyed`, each
     request has an Idempotency-Key of its own, as long as a UUID."""
     run = next(prefixes)
     script = cluster.directory / f"load{run}.lua"
     before, after = path.split("KEY")
     key_header = f"Idempotency-Key: ' .. string.format('{run:08}-%027d', n) .. '\\r\\n" if is_keyed else ""
+    key_header += "".join(f"{name}: {value}\\r\\n" for name, value in (headers or {}).items())
     tail = f"{after} HTTP/1.1\\r\\nHost: 127.0.0.1\\r\\n{key_header}Content-Type: application/json\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}"
     script.write_text(f"n = 0\nrequest = function() n = n + 1; return 'POST {before}' .. n % {keys} .. '{tail}' end\n"
                       "done = function(s, l) print('result', (s.requests - s.errors.status) / s.duration * 1e6, l:percentile(50) / 1e3, l:percentile(99) / 1e3) end")
@@ -57,7 +60,7 @@ def order_path(service=ORDERS):
 
 
 def restock(cluster):
-    assert cluster.request("a", "POST", ORDERS + "product/tea/Restock", {"count": 10**9})[0] == 200
+    assert cluster.request("a", "POST", ORDERS + "product/tea/Restock", {"count": 10**9, "price": 20}, MANAGER)[0] == 200
 
 
 def print_rounds(measure):

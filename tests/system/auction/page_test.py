@@ -53,7 +53,7 @@ class Scenario:
 
     def deposit(self):
         for name in ("bob", "eve", "loser"):
-            check(self.cluster.call(f"account/{name}/Deposit", {"amount": DEPOSIT})[0], 200, "the status of a deposit")
+            check(self.cluster.call(f"account/{name}/Deposit", {"amount": DEPOSIT}, "cashier")[0], 200, "the status of a deposit")
             self.deposits[name] = DEPOSIT
         # The cluster executes the page's deposit, but the response is lost. The retry must not deposit again.
         self.page.run("""const original = fetch;

@@ -30,7 +30,7 @@ class Scripts(unittest.TestCase):
         with contextlib.closing(Browser(cluster.directory)) as page:
             page.open(logged_in(cluster.url("a")))
             page.command("/url", {"url": logged_in(cluster.page_url("a", "/auction"))})
-            self.assertEqual(page.run(POST, "/api/v1/services/house/account/ann/Deposit", {"body": '{"amount":1}'}), 200)
+            self.assertEqual(page.run(POST, "/api/v1/services/house/auction/vase/Open", {"body": '{"lastsMs":1}'}), 200)
             self.assertEqual(page.run(POST, PAUSE, {}), 404)
             at_admin = cluster.url("a") + PAUSE[1:]
             for options in ({}, {"mode": "no-cors"}, {"mode": "no-cors", "referrerPolicy": "no-referrer"}):

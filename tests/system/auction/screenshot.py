@@ -14,7 +14,7 @@ from harness import AuctionHouse, Browser, wait_for
 program, output, width, height, scheme = sys.argv[1:] + ["760", "470", "light"][len(sys.argv) - 3:]
 with AuctionHouse(program) as cluster, contextlib.closing(Browser(cluster.directory)) as page:
     cluster.start("abc")
-    cluster.call("account/ann/Deposit", {"amount": 100})
+    cluster.call("account/ann/Deposit", {"amount": 100}, "ann")
     cluster.call("auction/lot-0/Open", {"lastsMs": 120_000})
     wait_for("node a to lead", lambda: cluster.leads_all_partitions("a"))
     page.open(cluster.page_url("a", "/auction"))

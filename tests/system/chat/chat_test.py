@@ -57,7 +57,17 @@ def shown(page):
     return page.run("return [...document.querySelectorAll('#posts span')].map(each => each.textContent)")
 
 
+def check_demo_key(program):
+    """The key in chat.toml is public, so other machines must not reach a node that has it."""
+    demo = (pathlib.Path(__file__).resolve().parents[3] / "apps/samples/chat/chat.toml").read_text()
+    with Cluster(program, SETTINGS, "a") as cluster:
+        cluster.config.write_text(demo.replace("127.0.0.1:8812", "0.0.0.0:8812").replace("[cluster]", "[cluster]\ninsecure = true"))
+        output = cluster.run("check", "--config", "cluster.toml")
+        assert "login.key: is public" in output, output
+
+
 def main():
+    check_demo_key(sys.argv[1])
     with Cluster(sys.argv[1], SETTINGS, http_port=True) as cluster, contextlib.ExitStack() as stack, \
             concurrent.futures.ThreadPoolExecutor() as pool:
         cluster.start("abc")

@@ -63,7 +63,7 @@ def trade(product):
     while not stop.wait(0.25):
         order = f"{product}-{time.time_ns()}"
         try:
-            call(connection, f"{API}/product/{product}/Restock", {"count": 2})
+            call(connection, f"{API}/product/{product}/Restock", {"count": 2, "price": 20})
             reply = call(connection, f"{API}/order/{order}/Place", {"sku": product, "count": 1, "total": 20})
             if reply["outcome"] == "shipped":
                 shipped[product].append(order)

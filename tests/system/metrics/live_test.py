@@ -155,17 +155,17 @@ def check_pattern(pattern):
 
 def check_entities():
     with cluster(AUCTION, "[service.house]", "a", secure=True) as (a,):
-        a.call("house/account/ann/Deposit", '{"amount":100}')
+        a.call("house/account/ann/Deposit", '{"amount":100}', 403)
         a.call("house/auction/hat/Bid", '{"amount":10}', 403)
         a.call("house/auction/hat/Open", '{"lastsMs":1}')
-        a.call("house/account/ann", None)
+        a.call("house/account/ann", None, 404)
         expect(a.http("/api/v1/dead-letters/house")[0], 200, "the list of dead letters")
         # The relay fires the timer that closes the auction.
         reads = []
         wait_for("the auction to close", lambda: reads.append(a.http("/api/v1/services/house/auction/hat")[1])
                  or json.loads(reads[-1])["phase"] != "open")
         wait_for("the relay's metrics", lambda: a.values("understudy_dead_letters"))
-        a.expect_requests({("account.Deposit", "done"): 1, ("auction.Bid", "rejected"): 1, ("auction.Open", "done"): 1,
+        a.expect_requests({("account.Deposit", "rejected"): 1, ("auction.Bid", "rejected"): 1, ("auction.Open", "done"): 1,
                            ("account.read", "done"): 1, ("auction.read", "done"): len(reads)})
 
 
@@ -182,7 +182,7 @@ def check_actor_and_singleton():
 
 
 def check_guard():
-    with cluster(GUARD, '[vip]\naddresses = []\n[hook]\nactive = ["/bin/true"]', "ab") as nodes:
+    with cluster(GUARD, '[vip]\nsafety = "heartbeat"\naddresses = []\n[hook]\nactive = ["/bin/true"]', "ab") as nodes:
         for metric in ("understudy_vip_active", "understudy_vip_standby_ready"):
             wait_for(f"one node with {metric}", lambda: sorted(sum((each.values(metric) for each in nodes), [])) == [0, 1])
         for each in nodes:

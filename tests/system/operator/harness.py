@@ -27,7 +27,7 @@ class SecureCluster(Cluster):
     def __init__(self, program, settings, nodes, operator="ann", **options):
         super().__init__(program, f'profile = "lan"\nusers = "users.toml"\n{settings}', nodes, tls=True, **options)
         self.secret = None
-        self.secret = self.add_user(operator, "--role", "operate", "--file", "users.toml")
+        self.secret = self.add_user(operator, "--role", "operate", "--group", "managers", "--file", "users.toml")
         self.command("certs", "init")
         for node in nodes:
             self.command("certs", "node", node)

@@ -55,6 +55,8 @@ class Load:
     def start(self, connection, method, path, body=None, user="ann", **headers):
         if self.secrets and user:
             headers["Authorization"] = "Bearer " + self.secrets.get(user, "wrong")
+        if not self.secrets and path.startswith(PRODUCT):
+            headers |= {"Understudy-Caller": "mia", "Understudy-Groups": "managers"}
         connection.request(method, path, body, headers)
 
     def send(self, connection, *arguments, **options):
@@ -121,7 +123,7 @@ def command(cluster, words, secret=""):
 
 
 def create_users(cluster):
-    secrets = {user: command(cluster, f"users add {user} --role {role} --file users.toml").split()[-1]
+    secrets = {user: command(cluster, f"users add {user} --role {role} --group managers --file users.toml").split()[-1]
                for user, role in (("ann", "operate"), ("shop", "write"), ("peek", "read"))}
     command(cluster, "certs init --dir certs")
     command(cluster, "certs node a --dir certs --config cluster.toml")

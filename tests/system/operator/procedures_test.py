@@ -54,7 +54,7 @@ def start(cluster):
 
 def repair_a_flow(cluster):
     for key in KEYS:
-        call(cluster, "product", key, "/Restock", {"count": 5})
+        call(cluster, "product", key, "/Restock", {"count": 5, "price": 2000})
     key = KEYS[0]
     call(cluster, "order", key, "/Place", {"sku": key, "count": 1, "total": 2000})
     shows(cluster, "Timeout", "entities", "inspect", "order", key)

@@ -36,7 +36,7 @@ class Rules(unittest.TestCase):
         return {**current, "text": edit(current["text"])}
 
     def restock(self, key):
-        self.command("call", "--", "product", key, "Restock", '{"count":1}')
+        self.command("call", "--", "product", key, "Restock", '{"count":1,"price":1000}')
 
     def stock(self, key):
         return self.api("GET", "services/orders/product/-?key=" + urllib.parse.quote(key))[1].get("stock")
@@ -53,7 +53,8 @@ class Rules(unittest.TestCase):
         self.assertIn("another rate", send(10, "--prefix", "lateA", "--rate", "5", "--id", "some", code=2))
         self.command("entities", "cancel", "some")
         self.assertIn("was cancelled", send(10, "--prefix", "lateA", "--id", "some", code=2))
-        self.expect(400, "prefix", "POST", "entities/orders/product/Restock?id=x&key=late&prefix=lateA")
+        self.expect(400, "prefix", "POST", "entities/orders/product/Restock?id=x&key=late&prefix=lateA", {})
+        self.expect(400, "the body is missing", "POST", "entities/orders/product/Restock?id=x&all=true")
         self.assertEqual([self.stock(key) for key in keys], [101, 11, 11, 1])
 
     def test_settings_that_the_program_cannot_run_are_an_invalid_configuration(self):
@@ -67,12 +68,12 @@ class Rules(unittest.TestCase):
     def test_a_key_may_look_like_syntax(self):
         for key in ("[a,b]", "++", "{}", "--all", "list", "..", "a//b", "-"):
             self.restock(key)
-            self.assertIn('{"stock":1}', self.command("entities", "inspect", "--", "product", key))
+            self.assertIn('{"stock":1,', self.command("entities", "inspect", "--", "product", key))
 
     def test_the_advice_for_a_rule_can_be_pasted(self):
         for key in ("x$(echo y)", "k Restock", "--", "it's\\n", "a\n'\\"):
             self.command("pending", "park", "product", "--all-types", "--key=" + key, "--discard")
-            self.assertIn("drops", self.command("entities", "send", "product", "Restock", "--key=" + key, code=1))
+            self.assertIn("drops", self.command("entities", "send", "product", "Restock", "{}", "--key=" + key, code=1))
             advice = self.cluster.wait_until("the advice", lambda: re.search("run `(pending unpark .*)` once", self.command("status")))[1]
             self.command(*subprocess.check_output(["bash", "-c", "printf '%s\\0' " + advice], text=True).split("\0")[:-1])
             self.cluster.wait_until("the end of the rule", lambda: "unpark" not in self.command("status"))
@@ -92,8 +93,9 @@ class Rules(unittest.TestCase):
                                       ("kept", ["set", "--role=write", "--prefix=kept"], "shipped")):
             secret = self.cluster.add_user(name, "--role", "write")
             self.restock("gold")
+            self.restock("gold")
             with concurrent.futures.ThreadPoolExecutor() as pool:
-                waiting = pool.submit(self.api, "POST", f"services/orders/order/{name}/Place", {"sku": "gold", "count": 1, "total": 2000},
+                waiting = pool.submit(self.api, "POST", f"services/orders/order/{name}/Place", {"sku": "gold", "count": 2, "total": 2000},
                                       {"Prefer": "wait=100"}, secret=secret)
                 self.cluster.wait_until("the approval", lambda: "Timeout" in self.command("entities", "inspect", "order", name))
                 self.command("users", *change, name)
@@ -167,7 +169,7 @@ class Rules(unittest.TestCase):
 
     def test_a_key_forges_no_audit_line(self):
         self.restock("ink")
-        self.command("call", "order", "x\naudit: forged", "Place", '{"sku":"ink","count":1,"total":1}')
+        self.command("call", "order", "x\naudit: forged", "Place", '{"sku":"ink","count":1,"total":1000}')
         self.expect_output("ship for x")
         self.assertNotIn("\naudit: forged", self.cluster.output("a"))
 

@@ -12,7 +12,7 @@ import sys
 import threading
 
 sys.dont_write_bytecode = True
-from orders_test import Cluster, check, wait_for
+from orders_test import MANAGER, Cluster, check, wait_for
 from browser import Browser
 from cluster import free_port
 
@@ -31,21 +31,22 @@ def test_document(cluster):
 
     def call(path, key, body, expected, query=""):
         operation = document["paths"]["/api/v1/services/orders/" + path]["get" if body is None else "post"]
+        headers = {"Prefer": "wait=0" if expected == 202 else "wait=60"} | (MANAGER if "Restock" in path else {})
         status, reply = cluster.request("a", "GET" if body is None else "POST", "/api/v1/services/orders/" + path.replace("{key}", key) + query,
-                                        body, {"Prefer": "wait=0" if expected == 202 else "wait=60"})
+                                        body, headers)
         check((status, is_valid(reply, operation["responses"][str(status)])), (expected, True), f"the response {reply} of {path}")
         check(body is None or is_valid(body, operation["requestBody"]), expected != 400, f"the validity of {body}")
         return reply
 
     call("product/{key}", "tea", None, 404)
-    call("product/{key}/Restock", "tea", {"count": 5}, 200)
+    call("product/{key}/Restock", "tea", {"count": 5, "price": 1000}, 200)
     for invalid in ({"count": True}, {"count": -1}, {"amount": 1}):
         call("product/{key}/Restock", "tea", invalid, 400)
     call("product/{key}", "tea", None, 200)
     call("product", "", None, 200)
     call("order/{key}/Place", "o", {"sku": "tea", "count": 0}, 422)
-    call("order/{key}/Place", "o", {"sku": "tea", "count": 1, "total": 1}, 200)
-    accepted = call("order/{key}/Place", "p", {"sku": "tea", "count": 1, "total": 2000}, 202)
+    call("order/{key}/Place", "o", {"sku": "tea", "count": 1, "total": 1000}, 200)
+    accepted = call("order/{key}/Place", "p", {"sku": "tea", "count": 2, "total": 2000}, 202)
     call("order/{key}/Place", "p", None, 202, "?id=" + accepted["id"])
     path = "/api/v1/services/orders/order/{key}/Place"
     status, reply = cluster.request("a", "DELETE", path.format(key="p") + "?id=" + accepted["id"], None, {"Prefer": "wait=60"})
@@ -63,7 +64,8 @@ def test_origins(cluster, allowed_port, other_port):
                      .then(result => window.result = result)""", cluster.url("a") + path)
         return wait_for("a response", lambda: page.run("return window.result"))
 
-    write = """method: "POST", body: '{"count":1}', headers: {"Idempotency-Key": location.port, "Understudy-Retry-Age": "1"}"""
+    write = """method: "POST", body: '{"count":1}', headers: {"Idempotency-Key": location.port, "Understudy-Retry-Age": "1",
+               "Understudy-Caller": "mia", "Understudy-Groups": "managers"}"""
     with contextlib.closing(Browser(cluster.directory)) as page:
         page.open("about:blank")
         for port, is_allowed in ((allowed_port, True), (other_port, False)):
@@ -74,7 +76,7 @@ def test_origins(cluster, allowed_port, other_port):
             check(fetch(page, "api/v1/services/orders/product/none"), 404 if is_allowed else "blocked", "an error")
             check(fetch(page, "api/v1/services/orders/order/o/Place?id=1", 'method: "DELETE"'), 404 if is_allowed else "blocked", "a DELETE")
             check(fetch(page, "api/v1/status"), "blocked", "the status")
-    check(cluster.request("a", "GET", "/api/v1/services/orders/product/jam")[1], {"stock": 1}, "the stock")
+    check(cluster.request("a", "GET", "/api/v1/services/orders/product/jam")[1], {"stock": 1, "price": 0}, "the stock")
     check(cluster.request("a", "POST", "/api/v1/nodes/pause", {}, {"Origin": f"http://127.0.0.1:{allowed_port}"})[0], 403, "an operator's path")
 
 

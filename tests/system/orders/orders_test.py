@@ -25,7 +25,8 @@ sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
 from cluster import Cluster, wait_for
 
-STOCK = 180
+PRICE = 1000  # One unit needs no approval.
+MANAGER = {"Understudy-Caller": "mia", "Understudy-Groups": "managers"}
 turns = itertools.cycle("abc")
 
 
@@ -37,8 +38,8 @@ def check(actual, expected, what):
 def call(cluster, path, body=None, key=None, wait_s=2):
     """Repeats a request at changing nodes until its outcome is known. Returns the status and the JSON."""
     headers = {"Prefer": f"wait={wait_s}"} | ({} if body is None else {"Idempotency-Key": key or path})
-    if path.endswith("/Decide"):
-        headers |= {"Understudy-Caller": "mia", "Understudy-Groups": "managers"}
+    if path.endswith(("/Decide", "/Restock")):
+        headers |= MANAGER
 
     def attempt():
         status, reply = cluster.request(next(turns), "GET" if body is None else "POST", "/api/v1/services/" + path, body, headers)
@@ -47,9 +48,17 @@ def call(cluster, path, body=None, key=None, wait_s=2):
     return wait_for(f"the outcome of {path}", attempt)
 
 
-def total_of(number):
+def count_of(number):
     """Half of the orders need an approval, and the bank declines one in twenty."""
-    return 200_000 if number % 20 == 1 else 2000 + number if number % 2 else 10 + number
+    return 101 if number % 20 == 1 else 2 + number % 7 if number % 2 else 1
+
+
+def total_of(number):
+    return count_of(number) * PRICE
+
+
+SPARE = 130  # The units that the first 150 orders leave.
+STOCK = sum(map(count_of, range(150))) + SPARE
 
 
 def restart(cluster, node):
@@ -63,7 +72,8 @@ def test_orders(old_program, new_program):
     with Cluster(old_program, 'profile = "lan"\n[service.orders]\nreplication = "leader-follower"\npartitions = 4') as cluster, \
             concurrent.futures.ThreadPoolExecutor(8) as pool:
         def place(number):
-            return call(cluster, f"orders/order/o{number}/Place", {"sku": "tea", "count": 1, "total": total_of(number)}, wait_s=0)
+            order = {"sku": "tea", "count": count_of(number), "total": total_of(number)}
+            return call(cluster, f"orders/order/o{number}/Place", order, wait_s=0)
 
         def decide(number):
             """Returns once the order has ended, or has taken the decision."""
@@ -71,7 +81,7 @@ def test_orders(old_program, new_program):
             wait_for("a decision", lambda: place(number)[0] == 200 or call(cluster, f"orders/order/o{number}/Decide", body)[0] == 200)
 
         cluster.start("abc")
-        check(call(cluster, "orders/product/tea/Restock", {"count": STOCK})[0], 200, "the status of Restock")
+        check(call(cluster, "orders/product/tea/Restock", {"count": STOCK, "price": PRICE})[0], 200, "the status of Restock")
         for first, node in zip(range(0, 150, 50), "abc"):
             placing = [pool.submit(place, number) for number in range(first, first + 50)]
             placing[10].result()
@@ -79,7 +89,7 @@ def test_orders(old_program, new_program):
             for each in placing:
                 each.result()
         wait_for("the small orders", lambda: all(place(number)[0] == 200 for number in range(0, 150, 2)))
-        wait_for("the reservations", lambda: call(cluster, "orders/product/tea")[1]["stock"] == STOCK - 150)
+        wait_for("the reservations", lambda: call(cluster, "orders/product/tea")[1]["stock"] == SPARE)
         wait_for("the answers", lambda: all(cluster.request(node, "GET", "/api/v1/status")[1]["outboxes"][0]["messages"] == 0 for node in "abc"))
         check({place(number)[0] for number in range(1, 150, 2)}, {202}, "the status of the orders that wait")
 
@@ -106,7 +116,8 @@ def test_orders(old_program, new_program):
                 continue  # A kill has interrupted an attempt, so the rejected charge may have acted.
             check(sorted(actions[number]), [f"charge {total_of(number)}", "ship"] if outcome == "shipped" else [], f"the money of o{number}")
         counts = collections.Counter(outcomes.values())
-        check(call(cluster, "orders/product/tea")[1]["stock"], STOCK - counts["shipped"], "the stock")
+        shipped = sum(count_of(number) for number, outcome in outcomes.items() if outcome == "shipped")
+        check(call(cluster, "orders/product/tea")[1]["stock"], STOCK - shipped, "the stock")
         screened = [int(number) for number in re.findall(r"entity_log.*\bo(\d+)\b.*screen", output)]
         check(bool(screened) and min(screened) >= 150, True, f"only new orders run or undo the inserted step: {sorted(screened)}")
         print(dict(counts))
@@ -134,7 +145,7 @@ def test_pending_retry(program):
         command = lambda words: cluster.run(*words.split(), "--config", "cluster.toml")
         place = lambda key: call(cluster, f"orders/order/{key}/Place", {"sku": "tea", "count": 1, "total": 20}, wait_s=0)
         cluster.start("abc")
-        call(cluster, "orders/product/tea/Restock", {"count": STOCK})
+        call(cluster, "orders/product/tea/Restock", {"count": STOCK, "price": 20})
         for key in "pqrs":
             place(key)
         wait_for("the failures", lambda: command("pending list partners").count("next attempt in ") == 4)

@@ -22,7 +22,7 @@ SETTINGS = 'profile = "lan"\n[service.{}]\nreplication = "leader-follower"\npart
 def send(cluster, method, path, body=None, waits=True):
     """Repeats a request until its outcome is known, and with `waits` until the request is no longer open."""
     headers = {"Prefer": f"wait={5 * waits}"} | ({"Idempotency-Key": path} if method == "POST" else {})
-    if path.endswith("/Decide"):
+    if path.endswith(("/Decide", "/Restock")):
         headers |= {"Understudy-Caller": "mia", "Understudy-Groups": "managers"}
 
     def attempt():
@@ -140,7 +140,7 @@ if __name__ == "__main__":
     os.environ["UNDERSTUDY_TEST_SERVICE"] = "orders"
     with Cluster(ORDERS, SETTINGS.format("orders"), "a") as running:
         running.start("a")
-        send(running, "POST", "services/orders/product/tea/Restock", {"count": 10})
+        send(running, "POST", "services/orders/product/tea/Restock", {"count": 10, "price": 2000})
         test_search_cancel_and_fail(running)
         test_missing_step(running)
     os.environ["UNDERSTUDY_TEST_SERVICE"] = "flows"

@@ -77,12 +77,13 @@ def requests_of_place(cluster):
 def follow_order(cluster):
     cluster.start("abc")
     cluster.wait_until_ready()
-    assert call(cluster, "product/tea/Restock", {"count": 5}, traceparent="not a trace") == 200
+    manager = {"Understudy-Caller": "mia", "Understudy-Groups": "managers"}
+    assert call(cluster, "product/tea/Restock", {"count": 5, "price": 2000}, traceparent="not a trace", **manager) == 200
     assert call(cluster, "order/o1/Place", {"sku": "tea", "count": 1, "total": 2000}, traceparent=f"00-{TRACE}-{PARENT}-01") == 202
     wait_for("the first spans", lambda: {"order.Place", "? > order step reserve > product.Reserve"} <= tree())
     wait_for("the open request in the dashboard", lambda: (shown := requests_of_place(cluster)).get("open") == 1 and shown["percent"] < 100)
     cluster.kill(wait_for("a leader", lambda: cluster.overview("c")["services"][0]["leaders"][0]))
-    assert call(cluster, "order/o1/Decide", {"approve": True}, **{"Understudy-Caller": "mia", "Understudy-Groups": "managers"}) == 200
+    assert call(cluster, "order/o1/Decide", {"approve": True}, **manager) == 200
 
     wait_for("a slow charge", lambda: re.search(r"charge: running, started \S+Z, \d+\.\d s so far", inspect(cluster)))
     charge_may_end.set()

@@ -17,10 +17,12 @@ import type { paths as House } from "./auction.js";
 import type { paths as Orders } from "./orders.js";
 
 const house = createClient<House>({ baseUrl: "HOUSE_URL" }), shop = createClient<Orders>({ baseUrl: "ORDERS_URL" });
+const as = (group: string) => ({ "Understudy-Caller": "mia", "Understudy-Groups": group });
 const at = (key: string) => ({ path: { key } });
-await house.POST("/api/v1/services/house/account/{key}/Deposit", { params: at("ann"), body: { amount: 7 } });
+await house.POST("/api/v1/services/house/account/{key}/Deposit", { params: at("ann"), headers: as("cashiers"), body: { amount: 7 } });
 const account = await house.GET("/api/v1/services/house/account/{key}", { params: at("ann") });
-await shop.POST("/api/v1/services/orders/product/{key}/Restock", { params: at("tea"), body: { count: COUNT } });
+await shop.POST("/api/v1/services/orders/product/{key}/Restock",
+                { params: at("tea"), headers: as("managers"), body: { count: COUNT, price: 5 } });
 const { data } = await shop.POST("/api/v1/services/orders/order/{key}/Place", { params: at("o"), body: { sku: "tea", count: 1, total: 5 } });
 console.log(account.data?.balance, data && "outcome" in data && data.outcome);
 """

@@ -65,8 +65,10 @@ class Row(Cluster):
 
     def call(self, node, path, body=None, key=None):
         """Returns the reply of a service, or None."""
-        status, reply = self.request(node, "GET" if body is None else "POST", "/api/v1/services/" + path, body,
-                                     {"Idempotency-Key": f"write-{key}"} if key else {})
+        headers = {"Idempotency-Key": f"write-{key}"} if key else {}
+        if path.endswith(("/Deposit", "/Restock")):
+            headers |= {"Understudy-Caller": "mia", "Understudy-Groups": "cashiers,managers"}
+        status, reply = self.request(node, "GET" if body is None else "POST", "/api/v1/services/" + path, body, headers)
         return reply if status == 200 else None
 
 
@@ -231,7 +233,7 @@ ROWS = {
     "guard": Guard,
     "kv": Kv,
     "orders": service("apps/samples/orders/orders.toml", lambda n: ("orders/product/tea/Restock", {"count": 5}),
-                      lambda call: call("orders/product/tea"), lambda n: {"stock": 5 * n}),
+                      lambda call: call("orders/product/tea"), lambda n: {"stock": 5 * n, "price": 0}),
     "serials": service("apps/samples/serials/serials.toml", None, lambda call: sorted(call("dispenser/Next", {})), lambda n: ["node", "number"]),
     "starter": Starter,
     "tags": service("apps/samples/tags/tags.toml", lambda n: ("tags/item/hat/Tag", {"add": [f"{n:02}"]}),

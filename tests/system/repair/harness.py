@@ -171,6 +171,6 @@ class OperatedCluster(Cluster):
         """Reads an entity of the auction house, or sends `body` exactly once."""
         method, headers = ("GET", {}) if body is None else ("POST", {"Idempotency-Key": path})
         if caller:
-            headers["Understudy-Caller"] = caller
+            headers |= {"Understudy-Caller": caller, "Understudy-Groups": "cashiers"}
         return self.wait_until(f"the reply to {path}", lambda: (reply := request(
             self.ports[node], method, "/api/v1/services/house/" + path, body, headers))[0] in range(200, 500) and reply)[1]

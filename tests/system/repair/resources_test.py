@@ -224,7 +224,7 @@ class CutLink(unittest.TestCase):
                 cluster.start(node, group=ord(node))
             cluster.wait_until("leaders on all nodes", lambda: all(each["leaders"] > 1 for each in cluster.node_list()["nodes"]))
             for lot in range(30):
-                cluster.call("c", f"account/user{lot}/Deposit", {"amount": 9})
+                cluster.call("c", f"account/user{lot}/Deposit", {"amount": 9}, "cashier")
 
             with measure("one of three links is cut: 30 auctions of 1 s are paid"):
                 subprocess.check_call(["nft", "table inet cut { chain in { type filter hook input priority 0; ct mark 1 drop; }; }"])

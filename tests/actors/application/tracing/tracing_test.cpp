@@ -109,7 +109,10 @@ class traced_cluster {
     EXPECT_TRUE(cluster_.wait_for_leader());
     entry_ = cluster_.leader() == "a" ? "b" : "a";
     if (chosen.replication != replication_pattern::leader_follower) return;
-    const auto fill = [](auto restock) { restock.setCount(100); };
+    const auto fill = [](auto restock) {
+      restock.setCount(1'000'000);
+      restock.setPrice(1);
+    };
     EXPECT_TRUE(client().call<order_shop::Restock>(ref<product>{"tea"}, fill).wait().done());
   }
 
@@ -122,7 +125,7 @@ class traced_cluster {
   auto place(const std::string& key, unsigned total, const submit_options& options) {
     const auto fill = [total](auto place) {
       place.setSku("tea");
-      place.setCount(1);
+      place.setCount(total);
       place.setTotal(total);
     };
     return client().call<order_shop::Place>(ref<order>{key}, fill, options);

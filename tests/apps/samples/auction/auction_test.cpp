@@ -72,6 +72,14 @@ TEST(Auction, RejectsInvalidRequests) {
   EXPECT_TRUE(lot.as("bob").call<Bid>(amount(8)).rejected()) << "at the deadline";
 }
 
+TEST(Account, TakesDepositsOnlyFromACashier) {
+  us::alone<account> ann{"ann"};
+  EXPECT_EQ(ann.as("ann").call<Deposit>(amount(5)).reason(), us::message::Reason::FORBIDDEN);
+  EXPECT_EQ(ann.as("").call<Deposit>(amount(5)).reason(), us::message::Reason::FORBIDDEN);
+  EXPECT_TRUE(ann.as("cat", {"cashiers"}).call<Deposit>(amount(7)).done());
+  EXPECT_EQ(ann.read().getBalance(), 7);
+}
+
 TEST(Account, KeepsTheBalanceWithinItsLimits) {
   us::alone<account> ann{"ann"};
   EXPECT_TRUE(ann.call<Deposit>(amount(10)).done());

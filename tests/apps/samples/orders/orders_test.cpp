@@ -22,6 +22,38 @@ auto tea(std::uint32_t total) {
   };
 }
 
+auto units(std::uint32_t count, std::uint32_t price = 20) {
+  return [count, price](Restock::Builder restock) {
+    restock.setCount(count);
+    restock.setPrice(price);
+  };
+}
+
+TEST(Product, IsRestockedOnlyByAManager) {
+  us::alone<product> it{"tea"};
+  EXPECT_EQ(it.as("ann").call<Restock>(units(1)).reason(), us::message::Reason::FORBIDDEN);
+  EXPECT_EQ(it.as("").call<Restock>(units(1)).reason(), us::message::Reason::FORBIDDEN);
+  EXPECT_TRUE(it.as("mia", {"managers"}).call<Restock>(units(1)).done());
+  EXPECT_EQ(it.read().getStock(), 1u);
+}
+
+TEST(Orders, AreSoldOnlyAtThePriceOfTheProduct) {
+  us::simulated_cluster cluster{{.nodes = 1}, orders};
+  ASSERT_TRUE(cluster.wait_for_leader());
+  auto& client = cluster.client_at("a");
+  const us::ref<product> stock{"tea"};
+  client.call<Restock>(stock, units(1, 0)).wait();
+  const auto unpriced = client.call<Place>(us::ref<order>{"o-1"}, tea(0));
+  EXPECT_EQ(unpriced.wait().reply().getReason(), "the product has no price");
+
+  client.call<Restock>(stock, units(0, 5000)).wait();
+  const auto cheap = client.call<Place>(us::ref<order>{"o-2"}, tea(20));
+  EXPECT_EQ(cheap.wait().reply().getOutcome(), Placed::Outcome::DECLINED);
+  EXPECT_EQ(cheap.reply().getReason(), "the total must be 5000");
+  const auto left = client.read(stock);
+  EXPECT_EQ(left.wait().reply().getStock(), 1u);
+}
+
 TEST(Order, ReturnsTheStockIfNobodyApprovesInTime) {
   us::alone<order> it{"o-1"};
   const auto stock = it.probe(us::ref<product>{"tea"});
@@ -91,9 +123,7 @@ TEST(Orders, WaitAsLongAsTheBankAsksAlsoAcrossAFailover) {
   cluster.emplace(options, [] { return orders_with("http://bank"); });
   cluster->allow_failure("status 409");
   ASSERT_TRUE(cluster->wait_for_leader());
-  cluster->client_at("a")
-      .call<Restock>(us::ref<product>{"tea"}, [](auto in) { in.setCount(1); })
-      .wait();
+  cluster->client_at("a").call<Restock>(us::ref<product>{"tea"}, units(1)).wait();
   cluster->client_at("a").call<Place>(us::ref<order>{"o-1"}, tea(20));
   cluster->advance(2s);
   cluster->node(cluster->leader()).crash();
@@ -108,7 +138,7 @@ TEST(Orders, AreDeclinedIfAScreenerRejectsThem) {
   us::simulated_cluster cluster{{}, orders};
   ASSERT_TRUE(cluster.wait_for_leader());
   const us::ref<product> stock{"tea"};
-  cluster.client_at("a").call<Restock>(stock, [](auto in) { in.setCount(1); }).wait();
+  cluster.client_at("a").call<Restock>(stock, units(1, 2'000'000)).wait();
   const auto placed = cluster.client_at("a").call<Place>(us::ref<order>{"o-1"}, tea(2'000'000));
   EXPECT_EQ(placed.wait().reply().getReason(), "the price is implausible");
   EXPECT_EQ(cluster.client_at("a").read(stock).wait().reply().getStock(), 1u);
@@ -117,8 +147,7 @@ TEST(Orders, AreDeclinedIfAScreenerRejectsThem) {
 void open_shop(us::simulated_cluster& cluster) {
   ASSERT_TRUE(cluster.wait_for_leader());
   cluster.probe(us::ref<partners>{}).on<Ship>([](auto) {});
-  cluster.client_at("a").call<Restock>(us::ref<product>{"tea"},
-                                       [](auto in) { in.setCount(10'000); });
+  cluster.client_at("a").call<Restock>(us::ref<product>{"tea"}, units(10'000));
   cluster.advance(2s);
 }
 
@@ -196,7 +225,7 @@ struct shop_with_partners {
     };
     cluster.emplace(options, [] { return orders_with("http://partners"); });
     EXPECT_TRUE(cluster->wait_for_leader());
-    client().call<Restock>(us::ref<product>{"tea"}, [](auto in) { in.setCount(100'000); });
+    client().call<Restock>(us::ref<product>{"tea"}, units(100'000));
     cluster->advance(2s);
   }
   us::simulated_client& client() { return cluster->client_at("a"); }
@@ -329,10 +358,7 @@ TEST(Orders, ConserveMoneyAndStockUnderFaults) {
     outside.on<Refund>([&](auto in) { actions[in.request().getOrder()].insert("refund"); });
     outside.on<Ship>([&](auto in) { actions[in.request().getOrder()].insert("ship"); });
     const us::ref<product> stock{"tea"};
-    ASSERT_TRUE(cluster.client_at("a")
-                    .call<Restock>(stock, [](auto in) { in.setCount(30); })
-                    .wait()
-                    .done());
+    ASSERT_TRUE(cluster.client_at("a").call<Restock>(stock, units(30)).wait().done());
     cluster.run_every(60ms, [&, count = 0u]() mutable {
       if (const auto& at = cluster.nodes()[++count % 3];
           cluster.node(at).running() && !cluster.node(at).paused())

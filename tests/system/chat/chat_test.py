@@ -11,13 +11,14 @@ import contextlib
 import hmac
 import json
 import pathlib
+import subprocess
 import sys
 import time
 
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "support"))
 from browser import Browser
-from cluster import Cluster, request, wait_for
+from cluster import PATIENCE_S, Cluster, request, wait_for
 
 ROOM = "/api/v1/services/chat/room/hall/"
 KEY = "a key that has at least thirty-two bytes"
@@ -62,8 +63,9 @@ def check_demo_key(program):
     demo = (pathlib.Path(__file__).resolve().parents[3] / "apps/samples/chat/chat.toml").read_text()
     with Cluster(program, SETTINGS, "a") as cluster:
         cluster.config.write_text(demo.replace("127.0.0.1:8812", "0.0.0.0:8812").replace("[cluster]", "[cluster]\ninsecure = true"))
-        output = cluster.run("check", "--config", "cluster.toml")
-        assert "login.key: is public" in output, output
+        ran = subprocess.run([cluster.program, "run", "--config", cluster.config, "--node", "a"], cwd=cluster.directory,
+                             capture_output=True, text=True, timeout=PATIENCE_S)
+        assert ran.returncode == 2 and "login.key: is public" in ran.stderr, ran
 
 
 def main():

@@ -2,6 +2,7 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/program.hpp"
+#include "actors/node/validate_partitioning.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
@@ -436,6 +437,102 @@ TEST_F(SchemaCheck, AnAcceptedChangeStopsNoRunningNode) {
   EXPECT_EQ(run("b", shop<WideItem>("2")), "");
   EXPECT_THAT(run("a", shop<OldItem>("1")), HasSubstr("from UInt32 to UInt8"));
 }
+
+/// Stores a state for the amount 1, erases it for 0, and otherwise sets only a timer.
+struct basket : us::entity<Balance> {
+  using requests = us::list<Pay<OldOptions>>;
+  using messages = us::list<OldItem>;
+  static constexpr bool tolerates_repeats = true;
+
+  void on(Pay<OldOptions>::Reader pay) {
+    if (pay.getAmount() == 1)
+      edit().setValue(1);
+    else if (pay.getAmount() == 0)
+      erase();
+    else
+      timer<OldItem>(24h);
+  }
+  void on(OldItem::Reader) {}
+};
+
+/// The second version puts all carts into one partition, and leaves the sample keys alone.
+us::app basket_app(bool groups_carts) {
+  us::service store{"shop"};
+  store.add<basket>("basket");
+  store.last_write_wins<Balance>();
+  if (groups_carts)
+    store.partition_by(
+        [](std::string_view key) { return key.starts_with("cart/") ? "cart" : key; });
+  return {.name = "shop", .services = {store}, .version = groups_carts ? "2" : "1"};
+}
+
+class ChangedPartitioning : public testing::TestWithParam<us::replication_pattern> {
+ protected:
+  void SetUp() override {
+    cluster_.allow_failure("partition_by()");
+    ASSERT_TRUE(cluster_.wait_for_leader());
+    pay("other", 1);
+  }
+
+  void pay(const std::string& key, int amount) {
+    const auto fill = [amount](auto out) { out.setAmount(amount); };
+    auto call = cluster_.client_at("a").call<Pay<OldOptions>>(us::ref<basket>{key}, fill);
+    ASSERT_TRUE(call.wait().done());
+    cluster_.advance(100ms);
+  }
+  /// Returns the key of a cart that the second version moves.
+  std::string moved_cart() const {
+    for (std::string key = "cart/";; key += 'x')
+      if (us::partition_of(key, options_.partitions) !=
+          us::partition_of("cart", options_.partitions))
+        return key;
+  }
+
+  /// Restarts the node with one of the two versions, and returns why it has refused to start.
+  std::string refusal_of(bool groups_carts, const std::string& accepted = "") {
+    auto config = us::simulated_config("shop", options_);
+    us::edit_origin(config).accepted_schema_change = accepted;
+    const auto program = basket_app(groups_carts);
+    auto& node = cluster_.node("a");
+    node.set_next_program([program, config](auto& system, const auto& context) {
+      if (const auto placed = us::validate_partitioning(program, config, context->ports); !placed)
+        throw std::runtime_error{placed.error().text};
+      return us::make_program(program, config)(system, context);
+    });
+    node.upgrade();
+    node.restart();
+    return node.run_until([&] { return !node.running(); }, 1s) ? node.exit_message() : "";
+  }
+
+  const us::cluster_options options_{
+      .nodes = 1, .seed = us::test_seed(), .partitions = 4, .replication = GetParam()};
+  us::simulated_cluster cluster_{options_, basket_app(false)};
+};
+
+TEST_P(ChangedPartitioning, IsRefusedUntilTheHiddenRecordIsErased) {
+  pay(moved_cart(), 1);
+  EXPECT_THAT(refusal_of(true), HasSubstr("stores basket[" + moved_cart() + "]"));
+  ASSERT_EQ(refusal_of(false), "");
+  pay(moved_cart(), 0);
+  ASSERT_EQ(refusal_of(true), "");
+
+  // The removal of the function is a change too.
+  pay(moved_cart(), 1);
+  EXPECT_THAT(refusal_of(false), HasSubstr("keep partition_by() unchanged"));
+}
+
+TEST_P(ChangedPartitioning, IsRefusedForATimerUnlessTheOperatorAcceptsTheLoss) {
+  pay(moved_cart(), 2);
+  const auto text = refusal_of(true);
+  ASSERT_THAT(text, HasSubstr("stores basket[" + moved_cart() + "]"));
+  EXPECT_EQ(refusal_of(true, change_id(text)), "");
+  EXPECT_EQ(refusal_of(true), "");
+}
+
+INSTANTIATE_TEST_SUITE_P(, ChangedPartitioning,
+                         testing::Values(us::replication_pattern::leader_follower,
+                                         us::replication_pattern::leader_leader,
+                                         us::replication_pattern::leaderless));
 
 }  // namespace
 }  // namespace versions::schema_check

@@ -49,6 +49,8 @@ KINDS = {
     "start-record": "cluster_id/START",
     "last-good-settings": "cluster_id/SETTINGS",
     "settled-files": "cluster_id/FILES",
+    "pending-files": "cluster_id/EDITS",
+    "checked-partitioning": "cluster_id/PARTITIONING",
     "view": "cluster-view",
     "view-reserve": r"cluster-view\.new",
     "temporary": r".*\.(new|dbtmp)",

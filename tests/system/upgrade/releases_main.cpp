@@ -1,5 +1,5 @@
 // A shop with polls, people and one parcel. The environment variable RELEASE selects the type of
-// the parcel, or adds a record with an annotation that cannot take effect.
+// the parcel, adds a record with an annotation that cannot take effect, or groups some keys.
 #include <understudy/app.hpp>
 
 #include "tests/runtime/service/crdt/polls.hpp"
@@ -52,14 +52,16 @@ int main(int argc, char** argv) {
   const char* variable = std::getenv("RELEASE");
   const std::string release = variable != nullptr ? variable : "first";
   const std::map<std::string, void (*)(understudy::service&)> parcels{
-      {"first", add_parcel<Parcel>},   {"nested", add_parcel<Parcel>},
-      {"noted", add_parcel<Noted>},    {"counted", add_parcel<Counted>},
-      {"paid", add_parcel<Paid>},      {"debtless", add_parcel<Debtless>},
-      {"swapped", add_parcel<Swapped>}};
+      {"first", add_parcel<Parcel>},      {"nested", add_parcel<Parcel>},
+      {"grouped", add_parcel<Parcel>},    {"noted", add_parcel<Noted>},
+      {"counted", add_parcel<Counted>},   {"paid", add_parcel<Paid>},
+      {"debtless", add_parcel<Debtless>}, {"swapped", add_parcel<Swapped>}};
   understudy::service shop{"shop"};
   shop.add<poll>("poll").add<person>("person");
   parcels.at(release)(shop);
   if (release == "nested") shop.kind<merges::Box<merges::Person>>("box");
+  if (release == "grouped")
+    shop.partition_by([](std::string_view key) { return key.starts_with("cart-") ? "cart" : key; });
   return understudy::main(argc, argv,
                           understudy::app{.name = "shop", .services = {shop}, .version = release});
 }

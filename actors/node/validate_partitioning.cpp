@@ -1,0 +1,130 @@
+#include "actors/node/validate_partitioning.hpp"
+
+#include "actors/node/stored_keys.hpp"
+#include "runtime/config_file/config_origin.hpp"
+#include "runtime/core/records/key_hash.hpp"
+#include "runtime/entity/entity_host.hpp"
+#include "runtime/node/cluster/cluster_identity.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
+#include "runtime/node/settings/start_plan.hpp"
+#include "runtime/ports/whole_file.hpp"
+#include "runtime/service/hidden_keys.hpp"
+#include "runtime/service/import_records.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+
+#include <fmt/format.h>
+
+namespace understudy {
+
+namespace {
+
+constexpr std::size_t checked_file_bytes_max = 1u << 20;
+
+/// Returns the path of the file with a line "SERVICE BUILD" for each service that has passed.
+std::string checked_file_path() {
+  return std::string{cluster_id_directory} + "/PARTITIONING";
+}
+
+/// Returns an id of the program that is the same on all nodes of a release.
+std::string build_id_of(const app& application, const cluster_config& config) {
+  const auto& plan = origin_of(config).plan;
+  return fmt::format("{:08x}", (plan ? plan->record.build : key_hash(application.version)) >> 32);
+}
+
+/// Returns the key whose partition must store the record `stored_key`, or nullopt if any may.
+std::optional<std::string> deciding_key(const service& owner, std::string_view stored_key) {
+  if (stored_key == restore_marker_key) return std::nullopt;
+  const auto kind = owner.kinds().parse_key(stored_key).kind_name;
+  if (kind != entities::hidden_kind && kind != entities::ordered_kind)
+    return std::string{stored_key};
+
+  // An entity may have no state, but timers, or a summary of its tables and open requests. Their
+  // names begin with the entity's type and its key, each followed by a zero byte.
+  using entities::section;
+  const auto hidden = entities::hidden_key::parse(stored_key);
+  if (!hidden || (hidden->section != section::summary && hidden->section != section::timer))
+    return std::nullopt;
+  const auto type = hidden->name.substr(0, hidden->name.find('\0'));
+  const auto rest = hidden->name.substr(std::min(type.size() + 1, hidden->name.size()));
+  return entities::stored_entity_key(type, rest.substr(0, rest.find('\0')));
+}
+
+bool is_misplaced(const service& owner, std::string_view stored_key, partition_id partition) {
+  const auto key = deciding_key(owner, stored_key);
+  try {
+    return key && owner.owning_partition(*key, partition.count) != partition.index;
+  } catch (...) {
+    return false;  // A request for this key fails with the same exception, which hides nothing.
+  }
+}
+
+/// What the check of one service has found.
+struct placement_check {
+  std::string problem = {};  ///< Describes a misplaced record. Empty if there is none.
+  bool has_read_all = true;
+};
+
+placement_check check_placement(const service& owner, const cluster_config& config,
+                                const service_config& settings, const ports& node_ports) {
+  // The node serves nothing yet, so the name serves only the log of a crash.
+  crash_recorder no_recorder;
+  const running_work work{intern_handler_label("partition_by of " + owner.name())};
+  const work_scope running{no_recorder, work};
+
+  placement_check check;
+  for (std::uint32_t i = 0; i < settings.partitions && check.problem.empty(); ++i) {
+    const partition_id partition{i, settings.partitions};
+    const auto found =
+        find_stored_key(node_ports, config, settings, partition,
+                        [&](std::string_view key) { return is_misplaced(owner, key, partition); });
+    if (!found) check.has_read_all = false;
+    if (!found || !*found) continue;
+    const auto key = *deciding_key(owner, **found);
+    check.problem = fmt::format(
+        "partition {} of service {} stores {}, but this program would look for it in partition {}",
+        i, owner.name(), owner.kinds().display_key(key),
+        owner.owning_partition(key, partition.count));
+  }
+  return check;
+}
+
+bool accepts_loss(const cluster_config& config, const std::string& id) {
+  const auto listed = "," + origin_of(config).accepted_schema_change + ",";
+  return listed.find("," + id + ",") != std::string::npos;
+}
+
+}  // namespace
+
+status validate_partitioning(const app& application, const cluster_config& config,
+                             const ports& node_ports) {
+  auto& storage = *node_ports.disk;
+  const auto stored = read_whole_file(storage, checked_file_path(), checked_file_bytes_max);
+  const auto before = stored ? *stored : std::string{};
+  const auto build = build_id_of(application, config);
+
+  std::string checked;
+  for (const auto& each : application.services) {
+    const auto* settings = config.find_service(each.name());
+    if (settings == nullptr || settings->partitions == 1) continue;
+    // Without the function, all builds place the keys alike.
+    const bool has_function = detail::service_access::partition_key(each) != nullptr;
+    const auto line = fmt::format("{} {}\n", each.name(), has_function ? build : "any");
+    const bool has_passed = ("\n" + before).find("\n" + line) != std::string::npos;
+    const auto check =
+        has_passed ? placement_check{} : check_placement(each, config, *settings, node_ports);
+    if (!check.problem.empty() && !accepts_loss(config, build))
+      return failure{
+          errc::invalid_config,
+          fmt::format("{}: keep partition_by() unchanged for the stored keys, or give up "
+                      "all such records with --accept-schema-change {}",
+                      check.problem, build)};
+    if (check.has_read_all) checked += line;
+  }
+
+  // A node that cannot write must still start. It then repeats the check at its next start.
+  if (checked != before && make_log_directory(storage, cluster_id_directory))
+    (void)replace_file(storage, checked_file_path(), checked);
+  return done{};
+}
+
+}  // namespace understudy

@@ -244,7 +244,7 @@ class settings_agent final : public node_actor {
     // The cluster may yet refuse a repair, and a node that must start again has only guessed.
     const bool is_final =
         is_view_current && current->users == view->users && !current->needs_new_start;
-    if (current->access && is_final) store_settled(current->access->settled);
+    if (current->access && is_final) store_files(*current->access);
 
     const running_facts running{.source = plan().source,
                                 .needs_restart = is_view_current && !current->restart_keys.empty(),
@@ -426,14 +426,14 @@ class settings_agent final : public node_actor {
   }
 
   /// Records the files with which the next start compares the node's files.
-  void store_settled(const access_texts& files) {
-    if (files.settings.empty() || files == stored_files_ || is_storing_files_) return;
+  void store_files(const edited_access& access) {
+    const std::pair files{access.settled, access.pending};
+    if (access.settled.settings.empty() || files == stored_files_ || is_storing_files_) return;
     is_storing_files_ = true;
     run_on_lane(
         lane::bulk,
         [disk = node().ports.disk, files] {
-          return load_settled_files(*disk) == files ? status{understudy::done{}}
-                                                    : store_settled_files(*disk, files);
+          return store_file_states(*disk, files.first, files.second);
         },
         [this, files](const status& stored) {
           is_storing_files_ = false;
@@ -549,7 +549,7 @@ class settings_agent final : public node_actor {
   bool is_restarting_ = false;
 
   std::optional<std::string> reported_edit_;
-  access_texts stored_files_;
+  std::pair<access_texts, access_texts> stored_files_;  ///< The settled and the pending ones.
   bool is_storing_files_ = false;
 
   bool has_problem_ = false;

@@ -83,9 +83,14 @@ std::string read_users_file(const node_start::sources& found) {
 /// Returns the edit of the node's files. A node lacks the record of its earlier files after a join,
 /// the loss of its disk, or an upgrade from release 0.1.0. It then goes by what the view proves.
 file_edit find_edit(const node_start::sources& found) {
-  const access_texts files{found.own.file_settings, read_users_file(found)};
-  if (found.storage != nullptr)
+  access_texts files{found.own.file_settings, read_users_file(found)};
+  if (found.storage != nullptr) {
+    // A file that has gone missing has not reverted its edit.
+    const auto pending = load_pending_files(*found.storage);
+    if (files.settings.empty()) files.settings = pending.settings;
+    if (files.users.empty()) files.users = pending.users;
     if (const auto settled = load_settled_files(*found.storage)) return {*settled, files};
+  }
 
   auto before = files;
   const auto* known = found.view.find(node_id_of(found.own.name));

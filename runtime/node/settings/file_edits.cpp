@@ -241,10 +241,12 @@ edited_access apply_file_edit(const file_edit& edit, const access_texts& cluster
   // The keys of [cluster].
   const auto rules_before = access_rules_of(edit.before.settings);
   out.stricter_keys = withdraw_rules(out.rules, rules_before, access_rules_of(edit.after.settings));
-  if (out.stricter_keys.empty())
+  if (out.stricter_keys.empty()) {
     out.settled.settings = edit.after.settings;
-  else
-    out.steps.push_back("run `settings apply --config " + file + "`");
+  } else {
+    out.pending = edit.after;
+    out.steps.push_back("run `settings apply --config " + (file.empty() ? "FILE" : file) + "`");
+  }
 
   // The users. Only a newer release can have written a text that this one cannot parse.
   auto granted = user_table::parse(cluster.users, "the users");
@@ -260,7 +262,10 @@ edited_access apply_file_edit(const file_edit& edit, const access_texts& cluster
   const bool lacks_operator = locks_out && !granted->has_operator();
   if (locks_out) add_new_logins(*granted, before, after);
   if (!locks_out && is_file_valid) out.settled.users = settled.to_toml();
-  if (out.is_stricter()) out.users = granted->to_toml();
+  if (out.is_stricter()) {
+    out.users = granted->to_toml();
+    out.pending = edit.after;
+  }
 
   if (lacks_operator)
     if (auto step = step_for_operator(*granted, is_listed(out.stricter_keys, "users")))

@@ -40,6 +40,9 @@ struct edited_access {
   /// The next value of file_edit::before. It follows the files wherever the cluster has, so that an
   /// edit that was applied does not hold against a later command.
   access_texts settled = {};
+  /// The edited files while the cluster lags behind them, and otherwise empty. They stand in for a
+  /// file that is missing at a later start.
+  access_texts pending = {};
 
   bool is_stricter() const { return !stricter_keys.empty() || !stricter_users.empty(); }
 };

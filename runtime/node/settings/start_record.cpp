@@ -30,6 +30,21 @@ std::string settled_files_path() {
   return std::string{cluster_id_directory} + "/FILES";
 }
 
+std::string pending_files_path() {
+  return std::string{cluster_id_directory} + "/EDITS";
+}
+
+std::optional<access_texts> load_texts(disk& storage, const std::string& path) {
+  const auto stored = load_view(storage, path);
+  if (!stored) return std::nullopt;
+  return access_texts{(*stored).settings.text, (*stored).users.text};
+}
+
+status store_texts(disk& storage, const std::string& path, const access_texts& texts) {
+  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
+  return store_view(storage, {.settings = {texts.settings}, .users = {texts.users}}, path);
+}
+
 }  // namespace
 
 std::optional<start_record> load_start_record(disk& storage) {
@@ -67,15 +82,18 @@ status store_last_good_settings(disk& storage, const std::string& text) {
 }
 
 std::optional<access_texts> load_settled_files(disk& storage) {
-  const auto stored = load_view(storage, settled_files_path());
-  if (!stored) return std::nullopt;
-  return access_texts{(*stored).settings.text, (*stored).users.text};
+  return load_texts(storage, settled_files_path());
 }
 
-status store_settled_files(disk& storage, const access_texts& files) {
-  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
-  return store_view(storage, {.settings = {files.settings}, .users = {files.users}},
-                    settled_files_path());
+access_texts load_pending_files(disk& storage) {
+  return load_texts(storage, pending_files_path()).value_or(access_texts{});
+}
+
+status store_file_states(disk& storage, const access_texts& settled, const access_texts& pending) {
+  if (load_pending_files(storage) != pending)
+    if (auto stored = store_texts(storage, pending_files_path(), pending); !stored) return stored;
+  if (load_settled_files(storage) == settled) return done{};
+  return store_texts(storage, settled_files_path(), settled);
 }
 
 }  // namespace understudy

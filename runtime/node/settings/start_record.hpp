@@ -35,6 +35,9 @@ status store_last_good_settings(disk& storage, const std::string& text);
 
 /// Returns edited_access::settled of the node's last run, or nullopt if that is missing or damaged.
 std::optional<access_texts> load_settled_files(disk& storage);
-status store_settled_files(disk& storage, const access_texts& files);
+/// Likewise for edited_access::pending, but returns empty texts in place of nullopt.
+access_texts load_pending_files(disk& storage);
+/// Stores those of the two that have changed.
+status store_file_states(disk& storage, const access_texts& settled, const access_texts& pending);
 
 }  // namespace understudy

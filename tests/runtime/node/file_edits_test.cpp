@@ -165,5 +165,13 @@ TEST(FileEdit, WithdrawsNothingByAMissingFileAndAllByAnInvalidOne) {
   EXPECT_EQ(invalid.settled, files);
 }
 
+TEST(FileEdit, IsPendingOnlyWhileTheClusterLagsBehind) {
+  const auto ann = user_entry("ann", "operate");
+  const access_texts before{cluster_table(with_logins), ann + user_entry("bob", "write")};
+  const access_texts after{before.settings, ann};
+  EXPECT_EQ(apply_file_edit({before, after}, before, "").pending, after);
+  EXPECT_EQ(apply_file_edit({before, after}, after, "").pending, access_texts{});
+}
+
 }  // namespace
 }  // namespace understudy

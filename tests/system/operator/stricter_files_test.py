@@ -126,6 +126,22 @@ class StricterFiles(unittest.TestCase):
         self.command("users set cat --role write")
         self.assertTrue(self.may_write("cat"))
 
+    def test_an_edit_outlasts_the_users_file_until_it_is_reverted(self):
+        self.create(USERS, ann="operate", bob="write")
+        users = self.cluster.directory / "users.toml"
+        before = users.read_text()
+        self.command("users remove bob --file users.toml")
+        self.restart()
+        self.cluster.wait_until("the record of the edit", (self.cluster.directory / "a/cluster_id/EDITS").exists)
+        users.unlink()
+        for _ in range(2):
+            self.restart()
+            self.assertEqual([self.may_write("ann"), self.may_write("bob")], [True, False])
+        self.assertEqual(self.cluster.wait_until("the finding", self.advice), ["users remove bob"])
+        users.write_text(before)
+        self.restart()
+        self.assertTrue(self.may_write("bob"))
+
     def test_the_only_operator_replaces_a_stolen_secret_in_the_file(self):
         self.create(USERS, ann="operate")
         self.secrets["thief"] = self.secrets["ann"]

@@ -259,4 +259,5 @@ tidy:
 	@.ci/lint.py $(BUILD)-tidy --jobs $(JOBS)
 
 clean:
-	@rm -rf $(BUILD) $(RELEASE_BUILD) $(BUILD)-asan $(BUILD)-tsan $(BUILD)-fuzz $(BUILD)-mutants $(BUILD)-tidy $(BUILD)-frozen
+	@rm -rf $(BUILD) $(RELEASE_BUILD) $(BUILD)-asan $(BUILD)-tsan $(BUILD)-fuzz $(BUILD)-mutants $(BUILD)-tidy $(BUILD)-frozen \
+	  apps/demo/data

@@ -1,6 +1,7 @@
 #include <understudy/client.hpp>
 
 #include "runtime/client/client_thread.hpp"
+#include "runtime/core/config/file_paths.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/transport/tls_credentials.hpp"
@@ -51,7 +52,7 @@ cluster_config read_client_keys(const toml_reader& root, const std::string& file
     node.admin = endpoint_at(from, key);
     // A wildcard names no host, so admin_endpoint() takes the host from the node's address.
     if (is_wildcard(node.admin)) node.address = endpoint_at(from, "address");
-    node.tls = from.tolerating_unset_variables("tls").string_or("tls", "");
+    node.tls = path_from_file(file, from.tolerating_unset_variables("tls").string_or("tls", ""));
     node.certificate_name = from.string_or("certificate_name", "");
   }
   if (config.nodes.empty())

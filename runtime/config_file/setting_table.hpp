@@ -47,6 +47,8 @@ struct node_key : setting<node_config> {
 };
 
 const std::vector<node_key>& node_keys();
+/// The keys of `[[node]]` whose values are paths.
+inline constexpr const char* node_path_keys[] = {"data", "tls", "audit_file"};
 /// Returns the names of the keys of `[[node]]` that have one of `scopes`.
 std::vector<std::string> node_key_names(std::initializer_list<node_key_scope> scopes);
 

@@ -2,8 +2,8 @@
 
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/core/calls/actor_options.hpp"
+#include "runtime/core/config/file_paths.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
-#include "runtime/core/config/program_state.hpp"
 
 #include <algorithm>
 #include <locale>
@@ -60,11 +60,16 @@ std::uint64_t read_memory_limit(const toml_reader& from, const std::string& key)
 }
 
 std::string read_optional_path(const toml_reader& from, const std::string& key) {
-  return resolve_path(from.string(key));
+  auto path = path_from_file(*from.location(key).file, from.string(key));
+  if (const auto part = find_shell_syntax(path); !part.empty())
+    from.fail(key, "only a shell would expand \"" + part +
+                       "\"; write the path in full, or in a file a variable such as ${HOME}");
+  return path;
 }
 
 std::string read_file_path(const toml_reader& from, const std::string& key) {
-  auto path = read_optional_path(from, key);
+  // The cluster's settings repeat the path of some node's file, whose directory is unknown here.
+  auto path = from.expands_variables() ? read_optional_path(from, key) : from.string(key);
   if (path.empty()) from.fail(key, "must be a file, is empty");
   return path;
 }

@@ -22,7 +22,7 @@ endpoint read_endpoint_at(const toml_reader& from, const std::string& key);
 /// Returns the limit in bytes.
 std::uint64_t read_memory_limit(const toml_reader& from, const std::string& key);
 
-/// These three resolve a relative path. Only the first accepts an empty one.
+/// These three resolve a relative path (file_paths.hpp). Only the first accepts an empty one.
 std::string read_optional_path(const toml_reader& from, const std::string& key);
 std::string read_file_path(const toml_reader& from, const std::string& key);
 std::string read_directory_path(const toml_reader& from, const std::string& key);

@@ -30,7 +30,8 @@ namespace understudy {
 struct embedded_node_options {
   /// The path of the configuration file. A node that joins needs no configuration.
   std::string config_file = {};
-  /// The configuration as TOML text, in place of `config_file`.
+  /// The configuration as TOML text, in place of `config_file`. A relative path in it starts at the
+  /// working directory.
   std::string config_text = {};
   /// The name of this node.
   std::string name = {};

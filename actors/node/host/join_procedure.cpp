@@ -15,6 +15,7 @@
 #include "actors/node/components.hpp"
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/program.hpp"
+#include "runtime/config_file/former_paths.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/core/config/toml_file.hpp"
@@ -260,6 +261,8 @@ result<own_settings> own_settings_of(const std::string& name, const join_options
       own.file_settings = other->file_settings;
     }
   if (options.file.empty()) return own;
+  if (const auto kept = check_former_paths(options.file, {name}, options.node_keys); !kept)
+    return kept.error();
   return complete_from_file(std::move(own), options.file);
 }
 

@@ -16,6 +16,7 @@
 #include "actors/node/frontend.hpp"
 #include "actors/node/program.hpp"
 #include "runtime/config_file/config_origin.hpp"
+#include "runtime/config_file/former_paths.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
@@ -302,6 +303,7 @@ result<cluster_config> add_nodes_of_file(cluster_config config, const file_findi
 
 result<cluster_config> configure_from_file(const std::string& file, node_start& start,
                                            const local_nodes& local, const warning_sink& warn) {
+  if (const auto kept = check_former_paths(file, local); !kept) return kept.error();
   const auto found = find_view_of(file, start.language(), local, /*asks_peers=*/true);
   if (!found.view) return load_seed(file, start, local);
 
@@ -316,6 +318,7 @@ result<cluster_config> configure_from_file(const std::string& file, node_start& 
 
 result<cluster_config> configure_launcher(const std::string& file, const node_start& start,
                                           const local_nodes& local, const warning_sink& warn) {
+  if (const auto kept = check_former_paths(file, local); !kept) return kept.error();
   const auto found = find_view_of(file, start.language(), local, /*asks_peers=*/false);
   if (!found.view) return load_seed(file, start, local);
   if (const auto compatible = start.check_stored_types(*found.view); !compatible)

@@ -7,6 +7,7 @@
 #include "actors/replication/replica/partition_files.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
+#include "runtime/core/config/file_paths.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/records/key_hash.hpp"
@@ -76,7 +77,7 @@ std::string read_users_file(const node_start::sources& found) {
     return origin_of(*found.file).file_users;
   const auto access = parse_access_settings(found.own.file_settings);
   if (!access || (*access).users.empty()) return {};
-  const auto text = load_text((*access).users);
+  const auto text = load_text(path_from_file(found.own.file, (*access).users));
   return text ? *text + "\n" : "";  // An empty file exists, and lists nobody.
 }
 

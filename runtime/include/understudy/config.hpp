@@ -4,6 +4,8 @@
 ///
 /// The parser is strict: an unknown key or an invalid value is an error. Each error is one line of
 /// the form `file:line: key: problem`. docs/reference/configuration.md lists all keys.
+///
+/// A relative path in the file starts at the file's directory, which the parser puts in front.
 
 #include <understudy/error.hpp>
 
@@ -54,7 +56,7 @@ struct node_config {
   std::string name;
   endpoint address;  ///< The endpoint for traffic between nodes.
   endpoint admin;    ///< The endpoint of the HTTP admin API. Port 0 disables the API.
-  std::string data;  ///< The data directory. A relative path starts at the working directory.
+  std::string data;  ///< The data directory.
   /// The node's preference in leader elections, 1 to 100.
   unsigned priority = 1;
   /// The network interface for virtual addresses (active-passive failover), or empty.
@@ -62,7 +64,7 @@ struct node_config {
   /// The endpoints of the application's ports, by configuration key, such as "http" or "redis".
   std::map<std::string, endpoint> frontends;
   /// The directory with the node's ca.crt, tls.crt and tls.key, or empty if the node does not use
-  /// TLS. A relative path starts at the working directory.
+  /// TLS.
   std::string tls = {};
   /// The DNS name that the node's certificate must contain. Empty means NODE.node.CLUSTER.
   std::string certificate_name = {};
@@ -205,8 +207,7 @@ struct cluster_config {
   /// The timing profile: "fast", "local", "lan" or "wan".
   std::string profile = "local";
   bool insecure = false;  ///< If true, nodes may listen on non-loopback addresses without TLS.
-  /// The path of the file with the users of a new cluster, or empty if clients need not log in. A
-  /// relative path starts at the working directory.
+  /// The path of the file with the users of a new cluster, or empty if clients need not log in.
   std::string users = {};
   /// The role of clients that have not logged in: "none", "monitor", "read", "write" or "operate".
   /// Empty if the key is not set.

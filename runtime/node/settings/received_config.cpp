@@ -11,6 +11,7 @@
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/config_file/setting_table.hpp"
 #include "runtime/config_file/shared_settings.hpp"
+#include "runtime/core/config/file_paths.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
 
@@ -120,8 +121,12 @@ result<own_settings> complete_from_file(own_settings own, const std::string& fil
     // The node's own table supplies the keys that the command line has not set.
     for (const auto& node : from.elements_of("node")) {
       if (node.string("name") != own.name) continue;
-      for (const auto& key : node.keys())
-        if (key != "name" && !own.keys.contains(key)) own.keys[key] = node.scalar_text(key);
+      for (const auto& key : node.keys()) {
+        if (key == "name" || own.keys.contains(key)) continue;
+        const auto value = node.scalar_text(key);
+        const bool is_path = std::ranges::count(node_path_keys, key) > 0;
+        own.keys[key] = is_path ? path_from_file(file, value) : value;
+      }
     }
     return own;
   });
@@ -162,6 +167,7 @@ result<cluster_config> received_config(const cluster_view& view, const own_setti
     const toml_reader root{table, "", received_file};
     auto config = read_received_file(root, received_file, any_table, other_nodes_of(view, own));
     if (!own.file.empty()) config.file = own.file;
+    config.users = path_from_file(own.file, config.users);
     edit_origin(config) = {.shared_settings = settings,
                            .file_settings = own.file_settings,
                            .is_received = true,

@@ -1,12 +1,15 @@
 // Unit tests for the settings that containers need: environment variables, `listen`, wildcard hosts
 // and `http_hosts`.
 #include "runtime/config_file/command_line.hpp"
+#include "runtime/config_file/former_paths.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/config/program_state.hpp"
 #include "runtime/core/config/variables.hpp"
 #include "tests/support/temporary_directory.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <kj/common.h>
 
 #include <fstream>
 
@@ -59,9 +62,59 @@ TEST_F(ContainerConfig, ValueOfAVariableIsOnlyText) {
   const auto text = insecure + "# ${US_UNSET}\n" + pod_table("a", "data = \"${US_VALUE}\"\n");
   auto config = load(text);
   ASSERT_TRUE(config) << config.error().text;
-  EXPECT_EQ(config->nodes[0].data, hostile);
+  EXPECT_EQ(config->nodes[0].data, directory / hostile);
   ::setenv("US_VALUE", "x\"\npriority = 0", 1);
   EXPECT_THAT(problem(text), HasSubstr("US_VALUE contains a control character"));
+}
+
+const std::string relative_paths =
+    "users = 'users'\n" + pod_table("a", "data = 'data'\ntls = 'tls'\naudit_file = 'audit_file'\n");
+
+TEST_F(ContainerConfig, RelativePathsStartAtTheFile) {
+  auto config = load(relative_paths);
+  ASSERT_TRUE(config) << config.error().text;
+  EXPECT_EQ(config->users, directory / "users");
+  EXPECT_EQ(config->nodes[0].data, directory / "data");
+  EXPECT_EQ(config->nodes[0].tls, directory / "tls");
+  EXPECT_EQ(config->nodes[0].audit_file, directory / "audit_file");
+  EXPECT_EQ(load(insecure + pod_table("a", "data = '/srv/a'"))->nodes[0].data, "/srv/a");
+}
+
+TEST_F(ContainerConfig, PathForAShellIsRefusedUnlessItExists) {
+  for (const std::string part : {"~", "~ann", "$HOME", "$(pwd)", "`pwd`", "disk*"}) {
+    const auto text = insecure + pod_table("a", "data = '" + part + "/a'");
+    EXPECT_THAT(problem(text), HasSubstr("node.data: only a shell would expand \"" + part + "\""));
+    std::filesystem::create_directory(directory / part);
+    EXPECT_EQ(problem(text), "accepted");
+  }
+}
+
+TEST_F(ContainerConfig, FilesThatExistOnlyInTheWorkingDirectoryAreNotLeftBehind) {
+  ASSERT_TRUE(load(relative_paths));
+  program_state process;
+  process.directory = directory / "work";
+  program_state::current = &process;
+  const auto reset = kj::defer([] { program_state::current = nullptr; });
+  const auto create = [](const std::filesystem::path& file) {
+    std::filesystem::create_directories(file.parent_path());
+    std::ofstream{file}.flush();
+  };
+
+  const auto file = directory / "kv.toml";
+  std::filesystem::create_directory(directory / "data");
+  for (const std::string key : {"data", "tls", "audit_file", "users"}) {
+    const auto content = key == "data" ? "data/MANIFEST" : key;
+    create(process.directory / content);
+    const auto refused = check_former_paths(file, {"a"});
+    ASSERT_FALSE(refused) << key;
+    EXPECT_THAT(refused.error().text, HasSubstr("write " + key + " = \"/"));
+    if (key != "users") {
+      EXPECT_TRUE(check_former_paths(file, {"b"}));
+      EXPECT_TRUE(check_former_paths(file, {"a"}, {{key, "from the command line"}}));
+    }
+    create(directory / content);
+    EXPECT_TRUE(check_former_paths(file, {"a"}));
+  }
 }
 
 TEST_F(ContainerConfig, UnsetVariableIsAnErrorUnlessOnlyAnotherNodeUsesIt) {

@@ -110,6 +110,35 @@ class Releases(unittest.TestCase):
         self.assertIn("Debtless.credit @1 has changed its number from @2", shop.refusal_of("debtless"))
         self.assertEqual(shop.run_release().parcel(), SHIPPED)
 
+    def test_a_partitioning_that_hides_records_of_a_snapshot_is_refused(self):
+        for state in "memory", "rocksdb":
+            with self.subTest(state), Shop(f'partitions = 2\nstate = "{state}"\n[log]\nsnapshot_bytes = 65536') as shop:
+                shop.run_release()
+                for i in range(8):
+                    shop.call(f"person/cart-{i}/Person", {"name": "Ann"})
+                for i in range(40):
+                    shop.call(f"person/large-{i}/Person", {"name": "x" * 20000})
+                for i in range(2):
+                    shop.wait_until("a snapshot", lambda: list(shop.directory.glob(f"a/shop/partitions/{i}/snapshots/*.snapshot")))
+                self.assertRegex(shop.refusal_of("grouped"), r"stores person\[cart-\d\].*keep partition_by")
+                shop.run_release()
+                self.assertEqual([shop.call(f"person/cart-{i}")["name"] for i in range(8)], ["Ann"] * 8)
+
+    def test_a_start_from_another_directory_finds_the_data_or_is_refused(self):
+        shop = self.shipped_by("first")
+        shop.kill_all()
+        (shop.directory / "etc").mkdir()
+        moved = shop.config.rename(shop.directory / "etc/cluster.toml")
+        ran = subprocess.run([shop.program, "run", "--config", moved], cwd=shop.directory, capture_output=True, text=True,
+                             timeout=PATIENCE_S)
+        self.assertEqual((ran.returncode, os.listdir(moved.parent)), (2, ["cluster.toml"]))
+        self.assertIn(f'write data = "{shop.directory.resolve()}/a"', ran.stderr)
+
+        moved.rename(shop.config)
+        shop.processes["a"] = subprocess.Popen([shop.program, "run", "--config", "../cluster.toml"], cwd=moved.parent,
+                                               stdout=subprocess.DEVNULL)
+        self.assertEqual((shop.parcel(), os.listdir(moved.parent)), (SHIPPED, []))
+
     def test_a_refusal_has_the_same_exit_code_before_the_first_view(self):
         shop = self.enterContext(Shop(nodes="ab"))
         shop.start("b", env=os.environ | {"RELEASE": "first"})  # Only node a could commit a view.

@@ -1,0 +1,42 @@
+#include "runtime/core/config/file_paths.hpp"
+
+#include "runtime/core/config/program_state.hpp"
+
+#include <filesystem>
+
+namespace understudy {
+
+namespace {
+
+/// Returns true if `file` names an open descriptor, as `--config <(...)` and `config_text` do.
+bool is_descriptor(const std::string& file) {
+  return file == "/dev/stdin" || file.starts_with("/dev/fd/") || file.starts_with("/proc/self/fd/");
+}
+
+bool has_shell_syntax(const std::string& name) {
+  if (name.starts_with('~') || name.find_first_of("`*?") != std::string::npos) return true;
+  // A `${` is the file's own syntax, which stays in a path if it is escaped or for another node.
+  for (auto at = name.find('$'); at != std::string::npos; at = name.find('$', at + 1))
+    if (at + 1 < name.size() && name[at + 1] != '{') return true;
+  return false;
+}
+
+}  // namespace
+
+std::string path_from_file(const std::string& file, const std::string& path) {
+  if (path.empty() || is_descriptor(file)) return resolve_path(path);
+  return resolve_path((std::filesystem::path{file}.parent_path() / path).string());
+}
+
+std::string find_shell_syntax(const std::string& path) {
+  std::filesystem::path prefix;
+  for (const auto& part : std::filesystem::path{path}) {
+    prefix /= part;
+    std::error_code ignored;
+    if (has_shell_syntax(part.string()) && !std::filesystem::exists(prefix, ignored))
+      return part.string();
+  }
+  return {};
+}
+
+}  // namespace understudy

@@ -15,7 +15,7 @@ name = "example.test"
 name = "a"
 address = "127.0.0.1:7301"
 dns = "127.0.0.1:53"
-data = "data"
+data = "/var/lib/understudy/balance/data"
 [[backend]]
 name = "kv"
 address = "127.0.0.1:6379"
@@ -30,7 +30,7 @@ profile = "lan"
 name = "a"
 address = "127.0.0.1:7401"
 admin = "127.0.0.1:8401"
-data = "data"
+data = "/var/lib/understudy/shop/data"
 """
 
 

@@ -77,6 +77,7 @@ struct StoredMessage {
     continuation @2;         # Runs the function that is due, if Flow.dueNumber is still `step`.
     endOfFanOut @3;          # An answer: all messages of a step's fan-out have left.
     abandonment @4;          # Applies `entities fail --abandon` to the flow that runs for `ticket`.
+    timeLimit @5;            # A timer without a type, which fails the step `step`. See step::within().
   }
 
   struct ChildFlow {
@@ -151,6 +152,7 @@ struct Flow {
   firstPartition @12 :UInt32;  # Where the flow has started. A restore may have moved it since.
   errorCode @13 :Text;       # The code that belongs to `reason`. See rejected::code().
   trace @14 :Data;           # The trace_context of the code that has started the steps.
+  nonce @15 :UInt64;         # A random part of the ids of the flow's effects. 0 in a flow of release 0.1.0.
 
   struct Step {
     enum Status { running @0; done @1; failed @2; undoing @3; undone @4; notUndone @5; }
@@ -171,6 +173,7 @@ struct Flow {
     endMillis @14 :Int64;    # A failed step ends once its answers have arrived.
     undoStartMillis @15 :Int64;
     undoEndMillis @16 :Int64;
+    endedBy @17 :UInt64;     # The type id of the request whose handler has called next(), or 0.
   }
 }
 

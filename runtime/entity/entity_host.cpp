@@ -91,6 +91,7 @@ const detail::handler_info* entity_host::find_handler(const work_type& work) con
 
 std::string entity_host::type_name(const work_type& work) const {
   if (work.kind == work_kind::continuation) return "step";
+  if (work.kind == work_kind::timer && work.type == 0) return "time limit";
   const auto* handler = find_handler(work);
   return handler != nullptr ? handler->name() : "@0x" + sortable_hex(work.type);
 }

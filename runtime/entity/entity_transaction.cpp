@@ -256,6 +256,16 @@ std::vector<std::string> entity_transaction::stored_names(section part, const st
   return all;
 }
 
+std::vector<std::string> entity_transaction::stored_timers() {
+  auto names = stored_names(section::timer, owner());
+  std::erase(names, time_limit_name());
+  return names;
+}
+
+std::string entity_transaction::time_limit_name() {
+  return timer_name(owner(), /*type=*/0, "");
+}
+
 /// `timers_` lists each timer that this transaction has touched, with its position in `outgoing_`
 /// if it is set, or with nullopt if it is cancelled.
 void entity_transaction::cancel_timer(const std::string& record_name) {
@@ -327,7 +337,7 @@ void entity_transaction::cancel(capnp::StructSchema type, std::string_view name,
 
 void entity_transaction::cancel_timers() {
   for (const auto& [name, position] : timers_) cancel_timer(name);
-  for (const auto& name : stored_names(section::timer, owner())) cancel_timer(name);
+  for (const auto& name : stored_timers()) cancel_timer(name);
 }
 
 // -- The work of steps
@@ -373,7 +383,7 @@ bool entity_transaction::has_timer(std::uint64_t step) {
     if (each.is_timer() && each.outcome != fate::dropped && each.tag.step == step) return true;
 
   // A stored timer counts unless this transaction has replaced or cancelled it.
-  return std::ranges::any_of(stored_names(section::timer, owner()), [&](const std::string& name) {
+  return std::ranges::any_of(stored_timers(), [&](const std::string& name) {
     return !timers_.contains(name) &&
            stored_message(records_.get(section::timer, name))->getStep() == step;
   });
@@ -384,10 +394,20 @@ void entity_transaction::cancel_timers_of(std::uint64_t step) {
     if (position && outgoing_[*position].tag.step == step) cancel_timer(name);
 
   // A stored timer that this transaction has replaced no longer belongs to the step.
-  for (const auto& name : stored_names(section::timer, owner()))
+  for (const auto& name : stored_timers())
     if (!timers_.contains(name) &&
         stored_message(records_.get(section::timer, name))->getStep() == step)
       cancel_timer(name);
+}
+
+void entity_transaction::set_time_limit(std::uint64_t step, std::int64_t due_ms) {
+  charge_change(0);
+  time_limit_ = {step, due_ms};
+}
+
+void entity_transaction::cancel_time_limit() {
+  time_limit_.reset();
+  cancel_timer(time_limit_name());
 }
 
 /// Only schedules a procedure, because a step may have more effects than one transaction can
@@ -415,6 +435,10 @@ void entity_transaction::cancel_requests_of(std::uint64_t step, std::uint32_t th
 
 std::string entity_transaction::served_request() {
   return requests().opened_id().empty() ? requests().only_open_id() : requests().opened_id();
+}
+
+std::uint64_t entity_transaction::handled_type() {
+  return input_.handler != nullptr ? input_.handler->type() : 0;
 }
 
 // -- Open requests
@@ -485,6 +509,7 @@ detail::table_access& entity_transaction::table(capnp::StructSchema row, std::st
 /// Also clears the stored tables that this version of the program does not list.
 void entity_transaction::erase() {
   run_.state.erase();
+  cancel_timers();
   for (const auto each : summary().getTables()) open_table(each.getName());
   for (auto& each : tables_) each.clear();
 }
@@ -596,6 +621,7 @@ transaction_result entity_transaction::commit(const trace_context& trace) {
   if (!answered_note_.empty()) records_.erase(section::awaited, answered_note_);
   commit_cancellations();
   for (const auto& each : outgoing_) commit_message(each, result);
+  if (time_limit_) commit_time_limit();
   for (auto& each : tables_) each.commit();
   if (requests_) {
     result.request_id = requests_->opened_id();
@@ -718,6 +744,18 @@ void entity_transaction::commit_message(const staged_message& staged, transactio
   } else {
     records_.send(staged.to.service, staged.partition, write);
   }
+}
+
+void entity_transaction::commit_time_limit() {
+  records_.put(section::timer, time_limit_name(), serialize<message::StoredMessage>([&](auto out) {
+                 out.setPurpose(message::StoredMessage::Purpose::TIME_LIMIT);
+                 out.setCreatedMillis(run_.now_ms);
+                 out.setDueMillis(time_limit_->due_ms);
+                 out.setStep(time_limit_->step);
+                 set_address(out.initSender(), {environment_.service_name(), entity_.name},
+                             run_.key);
+                 out.setReceiver(out.getSender());
+               }));
 }
 
 /// Stores the entity's summary, or erases it if it is empty. A change of a row writes the summary

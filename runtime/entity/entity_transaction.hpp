@@ -99,20 +99,31 @@ class entity_transaction final : public detail::entity_actions, private step_wor
     std::string destination() const;
   };
 
+  struct staged_time_limit {
+    std::uint64_t step = 0;
+    std::int64_t due_ms = 0;
+  };
+
   void claim(kj::FunctionParam<std::optional<step_tag>(bool)> tag_of) override;
   bool has_changed_data() override;
   bool has_timer(std::uint64_t step) override;
   bool awaits_answer(std::uint64_t step, std::uint32_t after) override;
   void cancel_timers_of(std::uint64_t step) override;
+  void set_time_limit(std::uint64_t step, std::int64_t due_ms) override;
+  void cancel_time_limit() override;
   void cancel_effects_of(std::uint64_t step, std::uint32_t through) override;
   void cancel_requests_of(std::uint64_t step, std::uint32_t through) override;
   std::string served_request() override;
+  std::uint64_t handled_type() override;
 
   const std::string& owner();
   message::EntitySummary::Reader summary();
   staged_table& open_table(const std::string& name);
   /// Returns all names of `part` that start with `prefix`, and charges the handler for them.
   std::vector<std::string> stored_names(section part, const std::string& prefix);
+  /// Returns the names of the stored timers that the program has set.
+  std::vector<std::string> stored_timers();
+  std::string time_limit_name();
   void cancel_timer(const std::string& record_name);
   /// Cancels the effect to which `sent` refers.
   void cancel_effect(std::string_view sent);
@@ -127,6 +138,7 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   void fill(const staged_message& staged, message::StoredMessage::Builder sent) const;
   void commit_message(const staged_message& staged, transaction_result& result);
   void commit_cancellations();
+  void commit_time_limit();
   void commit_summary();
   /// Returns the parent of the work that the running code has started.
   trace_context trace_of_new_work() const;
@@ -147,6 +159,7 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   /// The timers that the handler has set or cancelled, by the name of their record. The value is a
   /// position in `outgoing_`, or nullopt for a cancellation.
   std::map<std::string, std::optional<std::size_t>> timers_;
+  std::optional<staged_time_limit> time_limit_;
   std::set<std::string> cancelled_effects_;   ///< The names of their records.
   std::set<std::string> cancelled_requests_;  ///< The names of their notes.
   std::map<message::Job::Kind, step_tag> cancellation_procedures_;

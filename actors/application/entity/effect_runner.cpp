@@ -25,6 +25,7 @@
 #include "runtime/core/config/variables.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/entity/builtin_requests.hpp"
+#include "runtime/entity/work/attempt_writes.hpp"
 #include "runtime/entity/work/outbox.hpp"
 #include "runtime/entity/work/stored_effect.hpp"
 #include "runtime/node/crashes/parking.hpp"
@@ -98,8 +99,11 @@ struct effect_runner::attempt {
   /// The serialized reply, or the text of the failure.
   std::string content = "no thread could be started";
   std::string error_code = {};  ///< See rejected::code().
+  /// Wraps `http` during a run. Null without a network.
+  std::shared_ptr<attempt_writes> writes = {};
 
   void run(const entity_host& host, crash_recorder& recorder, const running_work& work) try {
+    if (http) writes = std::make_shared<attempt_writes>(http);
     const stored_message pending{record};
     const stored_record<capnp::AnyPointer> body{pending->getBody()};
     capnp::MallocMessageBuilder reply{/*firstSegmentWords=*/64};
@@ -107,13 +111,15 @@ struct effect_runner::attempt {
     call.attempt = number;
     call.sequence_number = sequence_number;
     call.stop = stop;
-    call.http = http;
+    call.http = writes;
 
     // If the handler crashes the process, the crash ledger learns which effect was running.
     const work_scope scope{recorder, work};
     handler->run(call);
     conclude_with_reply(host, to_bytes(reply));
   } catch (const rejected& e) {
+    const bool has_undone_writes = dynamic_cast<const undone*>(&e) != nullptr;
+    may_have_acted |= writes && writes->may_have_written() && !has_undone_writes;
     error_code = e.code();
     conclude(result_kind::rejected, e.what());
   } catch (const retry_after& e) {
@@ -125,14 +131,15 @@ struct effect_runner::attempt {
     conclude_after_exception(host.node(), "the handler threw an exception of an unknown type");
   }
 
-  /// Only the rejection of the actor's own handler is final. Any other failure may pass.
+  /// Only the rejection of the actor's own handler is final, also if a write has made its outcome
+  /// unknown. Any other failure may pass.
   void conclude_call(const entity_host& host, call_outcome&& outcome) {
     if (outcome.kind == outcome_kind::done)
       return conclude_with_reply(host, std::move(outcome.reply));
     const bool is_final =
-        outcome.kind == outcome_kind::rejected &&
-        (outcome.reason == message::Reason::FAILED || outcome.reason == message::Reason::FORBIDDEN);
+        outcome.reason == message::Reason::FAILED || outcome.reason == message::Reason::FORBIDDEN;
     if (!is_final) return conclude(result_kind::retry, std::move(outcome.text));
+    may_have_acted |= outcome.kind != outcome_kind::rejected;
     error_code = std::move(outcome.code);
     conclude(result_kind::rejected, std::move(outcome.text));
   }

@@ -67,6 +67,7 @@ struct step_info {
   std::function<void(invocation&)> run = {};
   std::function<void(invocation&)> undo = {};  ///< Null if the step needs no compensation.
   bool is_final = false;
+  std::int64_t time_limit_ms = 0;  ///< See step::within(). 0 means none.
 };
 
 /// What the executable does with the entities of one state type. The sets are filled during static

@@ -74,6 +74,7 @@ struct flow_step {
   bool has_abandoned_child = false;
   period run = {};
   period undo = {};
+  std::uint64_t ended_by = 0;
 };
 
 }  // namespace understudy::entities

@@ -44,7 +44,9 @@ constexpr std::uint32_t position_of_timer = 0;
 // -- Answers and timers
 
 void step_runner::on_input(message::StoredMessage::Reader input) {
-  if (!is_answer(input))
+  if (is_time_limit(input))
+    cause_ = cause::time_limit;
+  else if (!is_answer(input))
     cause_ = cause::timer;
   else if (is_for_program(input))
     cause_ = cause::answer;
@@ -58,7 +60,9 @@ void step_runner::on_input(message::StoredMessage::Reader input) {
   if (binding_ == binding::in_step && has_step_ended) binding_ = binding::late;
   if (step == nullptr) return;
 
-  if (cause_ != cause::timer)
+  if (cause_ == cause::time_limit)
+    fail("the step has not ended within its time limit", "time_limit");
+  else if (cause_ != cause::timer)
     on_answer(*step, input);
   else if (is_replayed(input) && step->dead_timers > 0)
     --step->dead_timers;  // See count_dead_timer().
@@ -142,6 +146,8 @@ void step_runner::run_due(detail::invocation& run) {
   // lacks the undo, the flow then waits for an upgrade, instead of skipping the undo silently.
   step.has_undo = planned->undo != nullptr;
   step.is_final = planned->is_final;
+  if (planned->time_limit_ms != 0)
+    work_.set_time_limit(step.number, run.now_ms + planned->time_limit_ms);
   planned->run(run);
 }
 
@@ -191,6 +197,7 @@ void step_runner::start() {
     throw rejected{"the steps of this " + entity_.name + " have already started"};
   phase_ = phase::RUNNING;
   id_ = records_.next_serial();
+  nonce_ = records_.environment().draw_secret();
   first_partition_ = records_.records().partition().index;
   has_just_started_ = true;
 
@@ -237,14 +244,36 @@ flow_step* step_runner::join_step() {
                              "step; call require_step() first"};
 
     // A request acts on the running step.
-    if (!steps_.back().is_leaving) bind_to(steps_.back().number);
+    if (const auto& step = steps_.back(); !step.is_leaving) {
+      check_meant_for(step);
+      bind_to(step.number);
+    }
   }
   if (binding_ == binding::outside) refuse("no step of this " + entity_.name + " is running");
   return is_late() ? nullptr : owner();
 }
 
+/// Suppose that a manager clicks "approve" twice. The first click ends the step "approve". The second
+/// must end neither the charge that follows, nor a later step that waits for a director.
+void step_runner::check_meant_for(const flow_step& step) {
+  const auto refusal = [&](const flow_step& named, const char* cause) {
+    return rejected{fmt::format(
+        "the step \"{}\" of this {} {}; a handler that is meant for the running step must name it "
+        "with require_step()",
+        shown_step_name(entity_, named.name), entity_.name, cause)};
+  };
+  const auto type = work_.handled_type();
+  const auto ended = std::ranges::find(steps_, type, &flow_step::ended_by);
+  if (type != 0 && ended != steps_.end())
+    throw refusal(*ended, "has already been ended by such a request");
+  if (!step.is_waiting && work_.awaits_answer(step.number, step.cancelled_through))
+    throw refusal(step, "waits for an answer, and not for a request");
+}
+
 void step_runner::next() {
-  if (join_step() == nullptr) return;
+  auto* const step = join_step();
+  if (step == nullptr) return;
+  if (cause_ == cause::request) step->ended_by = work_.handled_type();
   intent_ = intent::next;
   failure_.reset();
 }
@@ -267,6 +296,7 @@ void step_runner::wait() {
   // has called fail() itself.
   step->is_waiting = true;
   step->is_leaving = false;
+  step->ended_by = 0;
   if (intent_ == intent::none) failure_.reset();
 }
 
@@ -374,6 +404,7 @@ void step_runner::conclude(flow_step& step, std::uint32_t earlier) {
   // A step without sends has acted through its own function.
   step.may_have_acted |= step.sent == 0;
   step.complete();
+  work_.cancel_time_limit();
 }
 
 /// Fails the flow's last step with `failure_`, and turns the flow to undoing.
@@ -389,11 +420,12 @@ void step_runner::fail_step(std::uint32_t earlier) {
       earlier == 0 && has_run && (cause_ != cause::due_function || work_.has_changed_data());
 
   // A cancellation or a timer says nothing about the step's own work, which may yet succeed.
-  is_interrupted_ = is_cancelled_ || cause_ == cause::timer;
+  is_interrupted_ = is_cancelled_ || cause_ == cause::timer || cause_ == cause::time_limit;
   // Remember whether the step needed more than its answers, for the case that it is revived.
-  step.is_waiting |=
-      binding_ != binding::outside || step.dead_timers > 0 || work_.has_timer(step.number);
+  const bool is_by_own_code = binding_ != binding::outside && cause_ != cause::time_limit;
+  step.is_waiting |= is_by_own_code || step.dead_timers > 0 || work_.has_timer(step.number);
   step.fail();
+  work_.cancel_time_limit();
   cancel_work(step, earlier);
 
   phase_ = phase::UNDOING;
@@ -629,13 +661,14 @@ flow_outcome step_runner::outcome() const {
 
 /// The id names the partition in which the flow has started, and not the current one. Flows that
 /// start in the same millisecond in the partitions 0 and 1 have the same `id_`. A restore may move
-/// the first of them into the new partition 1, where the two would collide.
+/// the first of them into the new partition 1, where the two would collide. The nonce keeps the flows
+/// of two clusters apart.
 std::string step_runner::id_of_send(const step_tag& tag, std::uint64_t type,
                                     std::string_view send_name) const {
   const auto& name = std::ranges::find(steps_, tag.step, &flow_step::number)->name;
-  return fmt::format("{}-{:x}-{:x}-{}", first_partition_, id_,
-                     key_hash(fmt::format("{}/{}/{}/{}", name, tag.is_undo, type, send_name)),
-                     tag.position);
+  const auto send = key_hash(fmt::format("{}/{}/{}/{}", name, tag.is_undo, type, send_name));
+  return with_nonce(fmt::format("{}-{:x}-{:x}-{}", first_partition_, id_, send, tag.position),
+                    nonce_);
 }
 
 void step_runner::check_invariants() const {
@@ -670,6 +703,7 @@ step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Rea
       due_(stored.getDue()),
       due_number_(stored.getDueNumber()),
       id_(stored.getId()),
+      nonce_(stored.getNonce()),
       first_partition_(stored.getFirstPartition()),
       since_ms_(stored.getSinceMillis()),
       request_(stored.getRequest()),
@@ -691,7 +725,8 @@ step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Rea
                       .is_given_up = each.getIsGivenUp(),
                       .has_abandoned_child = each.getHasAbandonedChild(),
                       .run = {each.getStartMillis(), each.getEndMillis()},
-                      .undo = {each.getUndoStartMillis(), each.getUndoEndMillis()}});
+                      .undo = {each.getUndoStartMillis(), each.getUndoEndMillis()},
+                      .ended_by = each.getEndedBy()});
   for (const auto each : stored.getUpcoming()) upcoming_.emplace_back(each);
 }
 
@@ -705,6 +740,7 @@ void step_runner::write(message::Flow::Builder out) const {
   out.setDue(due_);
   out.setDueNumber(due_number_);
   out.setId(id_);
+  out.setNonce(nonce_);
   out.setFirstPartition(first_partition_);
   out.setSinceMillis(since_ms_);
   out.setRequest(request_);
@@ -733,6 +769,7 @@ void step_runner::write(message::Flow::Builder out) const {
     listed.setEndMillis(each->run.end_ms);
     listed.setUndoStartMillis(each->undo.start_ms);
     listed.setUndoEndMillis(each->undo.end_ms);
+    listed.setEndedBy(each->ended_by);
     ++each;
   }
 }

@@ -40,6 +40,9 @@ class step_work {
   /// Returns true if a send of `step` beyond the position `after` will still lack its answer.
   virtual bool awaits_answer(std::uint64_t step, std::uint32_t after) = 0;
   virtual void cancel_timers_of(std::uint64_t step) = 0;
+  /// Has `step` failed at `due_ms`. An entity has one time limit, which counts as no step's timer.
+  virtual void set_time_limit(std::uint64_t step, std::int64_t due_ms) = 0;
+  virtual void cancel_time_limit() = 0;
   /// Cancels the effects that `step` has started up to the position `through`.
   virtual void cancel_effects_of(std::uint64_t step, std::uint32_t through) = 0;
   /// Cancels the open requests that `step` has sent up to the position `through`, and limits the
@@ -47,6 +50,8 @@ class step_work {
   virtual void cancel_requests_of(std::uint64_t step, std::uint32_t through) = 0;
   /// Returns the id of the open request on whose behalf the running code acts, or an empty string.
   virtual std::string served_request() = 0;
+  /// Returns the type id of the message whose handler is running, or 0.
+  virtual std::uint64_t handled_type() = 0;
 
  protected:
   ~step_work() = default;
@@ -109,7 +114,7 @@ class step_runner final : public detail::step_control {
   bool has_changes() const { return has_changes_; }
   /// Returns true if the entity has never started its steps.
   bool is_empty() const { return phase_ == phase::NONE; }
-  /// Returns a text that identifies the send with `tag` in this service, and that is the same if
+  /// Returns a text that identifies the send with `tag` in all clusters, and that is the same if
   /// the flow reaches that send again after a restore, also in another partition.
   std::string id_of_send(const step_tag& tag, std::uint64_t type, std::string_view send_name) const;
   void write(message::Flow::Builder out) const;
@@ -130,7 +135,7 @@ class step_runner final : public detail::step_control {
     std::string reason;
     std::string code = {};
   };
-  enum class cause { request, timer, answer, end_of_fan_out, due_function };
+  enum class cause { request, timer, time_limit, answer, end_of_fan_out, due_function };
   /// What the running code has asked for, and advance() then applies.
   enum class intent { none, next, retry, failure, cancellation };
 
@@ -144,6 +149,8 @@ class step_runner final : public detail::step_control {
   bool is_unknown(const flow_step& step) const;
   /// Returns the step or undo that the running code may end or hold, or null.
   flow_step* join_step();
+  /// Throws `rejected` unless a request that names no step can be meant for `step`.
+  void check_meant_for(const flow_step& step);
   /// Rejects a request. A timer or an answer has nobody to tell, and continues.
   void refuse(const std::string& text) const;
   void on_answer(flow_step& step, message::StoredMessage::Reader answer);
@@ -174,6 +181,7 @@ class step_runner final : public detail::step_control {
   function due_;
   std::uint64_t due_number_;
   std::uint64_t id_;
+  std::uint64_t nonce_;
   std::uint32_t first_partition_;
   std::int64_t since_ms_;
   std::string request_;

@@ -36,14 +36,6 @@ bool has_header(const request& outgoing, const char* name) {
   });
 }
 
-/// Returns the host and port of a valid URL. Errors show no other part, because the status
-/// publishes them, and the credentials, the path and the query may contain secrets.
-std::string host_of_url(std::string_view url) {
-  url.remove_prefix(url.find("//") + 2);
-  url = url.substr(0, url.find_first_of("/?#"));
-  return std::string{url.substr(url.rfind('@') + 1)};
-}
-
 /// Checks that `outgoing` can be sent.
 status validate_outgoing_request(const request& outgoing) {
   const auto& url = outgoing.url;

@@ -62,6 +62,11 @@ std::string timer_name(std::string_view owner, std::uint64_t type, std::string_v
   return std::string{owner}.append(sortable_hex(type)).append(name);
 }
 
+std::string with_nonce(std::string id, std::uint64_t nonce) {
+  if (nonce != 0) id.append("-").append(sortable_hex(nonce));
+  return id;
+}
+
 std::string destination_of_effect(receiver_name to, std::string_view node) {
   if (node.empty()) return fmt::format("{}/{}", to.service, to.name);
   return fmt::format("{}/{}[{}]", to.service, to.name, node);
@@ -243,8 +248,10 @@ std::string outbox::start_effect(const std::string& destination, const message_f
     serial = fmt::format("{:013}-{:08}-{:x}", sent.getCreatedMillis(), sent.getNumber(), writer);
     fill(sent);
     // A step chooses the id itself, and a replayed dead letter keeps its id.
-    if (!sent.hasEffectId())
-      sent.setEffectId(fmt::format("{}-{}-{}", environment_.service_name(), partition_, serial));
+    if (sent.hasEffectId()) return;
+    sent.setEffectId(
+        with_nonce(fmt::format("{}-{}-{}", environment_.service_name(), partition_, serial),
+                   environment_.draw_secret()));
   });
 
   // Besides its record, an effect has an entry under its sender, and possibly a deadline.

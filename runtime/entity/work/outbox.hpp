@@ -120,6 +120,9 @@ class outbox {
 /// Returns the name of the record of a timer, or the prefix of the names in the section `sent` for
 /// the effects with this type and name. `owner` is a result of owner_name().
 std::string timer_name(std::string_view owner, std::uint64_t type, std::string_view name);
+/// Appends the random `nonce` to the id of an effect, which another cluster may have chosen too. An
+/// outside system would take the second effect for a repetition. Appends nothing for 0.
+std::string with_nonce(std::string id, std::uint64_t nonce);
 /// Returns the name of the queue of an effect: `SERVICE/EFFECT`, `SERVICE/ACTOR`, or with a `node`
 /// `SERVICE/ACTOR[NODE]`. Each node has its own queue, so that a dead node delays no other.
 std::string destination_of_effect(receiver_name to, std::string_view node);

@@ -64,6 +64,10 @@ inline bool is_abandonment(message::StoredMessage::Reader work) {
   return work.getPurpose() == message::StoredMessage::Purpose::ABANDONMENT;
 }
 
+inline bool is_time_limit(message::StoredMessage::Reader work) {
+  return work.getPurpose() == message::StoredMessage::Purpose::TIME_LIMIT;
+}
+
 inline bool is_answer(message::StoredMessage::Reader work) {
   return !work.getAnswer().isNone();
 }

@@ -133,8 +133,8 @@ class answer {
   /// rejected.
   bool done() const { return run_->answer.is_done; }
   /// Returns true if the work has not succeeded, but may have acted or may still act: a request or
-  /// an effect was cancelled, an effect has reached its limit or was rejected after an earlier
-  /// attempt, or a flow is abandoned.
+  /// an effect was cancelled, an effect has reached its limit or was rejected after a write or
+  /// an earlier attempt, or a flow is abandoned.
   bool abandoned() const { return run_->answer.is_abandoned; }
   /// Returns send_options::name of the message.
   std::string name() const { return std::string{run_->answer.name}; }
@@ -143,8 +143,13 @@ class answer {
   bool has_internal_error() const { return run_->answer.has_internal_error; }
   /// Returns the message that was sent.
   typename Message::Reader request() const { return run_->body.template getAs<Message>(); }
-  /// Returns the receiver's reply, also from a failed flow, or else the default values of `Reply`.
-  typename Reply::Reader reply() const { return run_->answer.reply.template getAs<Reply>(); }
+  /// Returns the receiver's reply, also that of a flow that has failed.
+  /// @throws rejected with error_message() and error_code() if the message is not done and has no
+  ///   reply. That fails the step that has sent the message, or else makes the answer a dead letter.
+  typename Reply::Reader reply() const {
+    if (!done() && run_->answer.reply.isNull()) throw rejected{error_message(), error_code()};
+    return run_->answer.reply.template getAs<Reply>();
+  }
   /// Returns why the message is not done, or an empty string if the message was handled.
   std::string error_message() const { return std::string{run_->answer.rejection}; }
   /// Returns the rejected::code() of the receiver's rejection, or the code with which the
@@ -241,8 +246,8 @@ class entity : public detail::open_to_all {
                   "a const handler is a read and cannot call edit(): remove `const`");
     return nullptr;
   }
-  /// Deletes the state and all rows. Earlier Readers keep showing the deleted data. Does not cancel
-  /// timers; see cancel_timers(). The handler fails if it leaves the entity erased while requests
+  /// Deletes the state and all rows, and cancels the timers that were set before. Earlier Readers
+  /// keep showing the deleted data. The handler fails if it leaves the entity erased while requests
   /// are open or steps are unfinished.
   void erase() { run_->actions->erase(); }
 
@@ -398,12 +403,18 @@ class entity : public detail::open_to_all {
 /// A subclass lists its message types in `messages`, and has one public handler for each type:
 /// `void on(M::Reader)` or `void on(M::Reader, Reply::Builder)`. Each attempt runs on a thread of
 /// its own, after the sender's change is committed. By throwing `rejected`, the handler states that
-/// this attempt has done nothing, and that no further attempt would succeed. After any other
+/// no further attempt would succeed. The sender hears of a rejection only if http() has written
+/// nothing, or if the handler throws `undone`; see answer::abandoned(). After any other
 /// exception, the framework retries with exponential backoff until a limit of the send_options is
 /// reached. Throw `retry_after` to ask for a longer delay.
 ///
-/// An effect runs at least once, and in any order unless it declares `in_order`. Two attempts can
-/// overlap after a failover, so pass id() to the other system as an idempotency key.
+/// An effect runs at least once. Two attempts can overlap after a failover, so pass id() to the other
+/// system as an idempotency key.
+///
+/// A subclass declares `static constexpr bool in_order`. With true, the sends of one entity run one
+/// at a time, in the order of sending: the next begins once the previous one has ended in any way,
+/// and other entities do not wait. The senders then need leader-follower replication. With false,
+/// the sends run in any order, and one that keeps failing delays no other.
 class effect {
  public:
   /// Always empty, because only entities can send to an effect.
@@ -412,15 +423,11 @@ class effect {
   using messages = list<>;
   /// Redeclare to change the maximum number of attempts that run on one node at the same time.
   static constexpr unsigned concurrency = 16;
-  /// Redeclare as true to run the sends of one entity one at a time, in the order of sending. The
-  /// next send begins once the previous one has ended in any way, and other entities do not wait.
-  /// The senders need leader-follower replication.
-  static constexpr bool in_order = false;
   /// @internal Distinguishes effects from entities and plain actors.
   static constexpr auto kind_of_receiver = detail::receiver_kind::effect;
 
  protected:
-  /// Returns the id of the message, which is the same for every attempt and unique in the cluster.
+  /// Returns the id of the message, which is the same for every attempt and unique in the world.
   /// The id consists of the service's name, letters, digits and '-'.
   std::string id() const { return std::string{run_->key}; }
   /// Returns the number of this attempt, from 1. An attempt that a failover has interrupted does
@@ -514,6 +521,14 @@ receiver_info describe_effect(std::string name, Args... args) {
   static_assert(std::is_same_v<typename T::requests, list<>>,
                 "only entities send to an effect: list the message types in `messages`");
   static_assert(T::concurrency > 0, "the concurrency of an effect must be at least 1");
+  constexpr bool declares_order = requires {
+    std::bool_constant<T::in_order>{};
+  };
+  static_assert(declares_order,
+                "an effect declares `static constexpr bool in_order = true;` or `= false;`. With "
+                "true, the sends of one entity run one at a time and in order, so one that keeps "
+                "failing holds up the later ones. With false, they run in any order, so an older "
+                "update may overwrite a newer one");
   check_constructor_arguments<Args...>();
   auto info = describe_receiver<T>(std::move(name), [args...](invocation& run, const auto& f) {
     auto receiver = T(args...);

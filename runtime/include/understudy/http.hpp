@@ -47,8 +47,8 @@ struct request {
   std::string body = {};
   /// The Content-Type of a body that is not empty.
   std::string content_type = "application/json";
-  /// Further headers by name. An `Idempotency-Key` replaces the default key. An effect that sends
-  /// several writes to one service must give each write its own key.
+  /// Further headers by name. An `Idempotency-Key` replaces the default key. A further write
+  /// to the same origin needs a key of its own, such as `id() + "-receipt"`.
   std::map<std::string, std::string> headers = {};
   /// Limits the whole request, from the name lookup to the last byte of the response.
   std::chrono::milliseconds timeout = std::chrono::seconds{10};
@@ -87,7 +87,8 @@ class client {
   /// @throws std::runtime_error for those statuses, a network error, a timeout, a response that is
   ///   too large, and a stop request. The service may have executed the request nevertheless.
   /// @throws retry_after instead, with at most a day, if such a response has a `Retry-After`.
-  /// @throws rejected if the URL, the method, a header or the timeout is invalid. Nothing was sent.
+  /// @throws rejected if the URL, the method, a header or the timeout is invalid, or if a write of
+  ///   this attempt has succeeded at the same origin under the same key. Nothing was sent.
   response send(request outgoing) const;
   /// Like send(), for a GET of `url`.
   response get(std::string url) const;

@@ -72,14 +72,21 @@ class steps : public entity<State> {
     bool is_final = false;
     /// See formerly().
     const char* stored_name = name;
+    /// See within().
+    std::chrono::duration<double, std::milli> time_limit = {};
 
     /// Marks a step that cannot be taken back, such as shipping. Once it has started, the flow
     /// refuses cancellations, and if it may have acted, no earlier step is undone.
-    constexpr step as_final() const { return {name, run, undo, true, stored_name}; }
+    constexpr step as_final() const { return {name, run, undo, true, stored_name, time_limit}; }
     /// Declares the first name of a renamed step. Flows keep storing that name, so that earlier
     /// versions of the program can continue them after a rollback.
     constexpr step formerly(const char* first_name) const {
-      return {name, run, undo, is_final, first_name};
+      return {name, run, undo, is_final, first_name, time_limit};
+    }
+    /// Fails the step with the code "time_limit" if it has not ended `limit` after its start. Unlike
+    /// a timer, the limit does not keep the step from succeeding earlier. The undo has no limit.
+    constexpr step within(std::chrono::duration<double, std::milli> limit) const {
+      return {name, run, undo, is_final, stored_name, limit};
     }
   };
 
@@ -100,8 +107,8 @@ class steps : public entity<State> {
       };
     };
     for (const step& each : Derived::plan()) {
-      info.steps.push_back(
-          {each.name, each.stored_name, in_entity(each.run), nullptr, each.is_final});
+      info.steps.push_back({each.name, each.stored_name, in_entity(each.run), nullptr,
+                            each.is_final, detail::time_after(0, each.time_limit)});
       if (each.undo != nullptr) info.steps.back().undo = in_entity(each.undo);
     }
     info.finish_steps = in_entity(&Derived::finished);
@@ -114,7 +121,8 @@ class steps : public entity<State> {
   /// Leaves the running step, and cancels its timers and its earlier work. The step succeeds once
   /// the messages of this handler are done. Does nothing in a late handler, whose step has ended.
   /// In an undo, only accepts the current answer, and cancels nothing.
-  /// @throws rejected in the handler of a request or a message, if no step is running.
+  /// @throws rejected in the handler of a request or a message that has not called require_step(),
+  ///   unless a step waits for a request, and this type of request has ended no step of the flow.
   void next() { control().next(); }
   /// Withdraws the failure of an answer. The handler must send again or set a timer, and the step
   /// continues with that work. If the step has already ended, the work is dropped.

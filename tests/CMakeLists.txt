@@ -3,6 +3,7 @@ include(UnderstudyTest)
 
 understudy_schemas(TARGET test_schemas FILES
   actors/application/entity/courier.capnp actors/application/entity/flows.capnp actors/application/entity/shop.capnp
+  actors/application/entity/natural.capnp
   actors/application/plain/plain.capnp actors/application/singleton/tickets.capnp actors/application/tracing/loops.capnp
   actors/failover/active_active/balancer/echo.capnp actors/node/versions.capnp actors/replication/leader_follower/test_schema.capnp
   apps/docs/bank.capnp messages/evolution_new.capnp messages/evolution_old.capnp runtime/core/json/json_test.capnp

@@ -105,11 +105,18 @@ class dispatch_environment {
     return std::nullopt;
   }
   virtual bool has_crashed_twice(const running_work& /*work*/) const { return false; }
+  /// Remembers that `work` would drop a field of a newer version. Only running its handler shows
+  /// that. Returns false if this environment cannot let work wait.
+  virtual bool postpone(work_id /*work*/, const std::string& /*reason*/) { return false; }
+  /// Returns the reason that this process has given to postpone() for `work`, or nullopt.
+  virtual std::optional<std::string> reason_of_postponed(work_id /*work*/) const {
+    return std::nullopt;
+  }
   /// Calls `run`, and attributes a crash or a stall to `work`.
   virtual void supervise(const running_work& /*work*/, kj::FunctionParam<void()> run) { run(); }
   /// Calls `handler`, and may record its run time under `label`.
   virtual void measure(const char* /*label*/, kj::FunctionParam<void()> handler) { handler(); }
-  /// Returns true if each transaction checks invariants and runs an erased_text_check, as in tests.
+  /// Returns true if each transaction checks invariants, as in tests.
   virtual bool checks_itself() const { return true; }
   /// Returns null if all handlers of this service run on the event loop.
   virtual entities::speculation* speculation() const { return nullptr; }

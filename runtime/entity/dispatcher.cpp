@@ -19,6 +19,7 @@
 #include "runtime/core/calls/outcome.hpp"
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
+#include "runtime/core/records/write_rules.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/operations/procedures.hpp"
@@ -183,7 +184,7 @@ void dispatcher::invoke(message::Invoke::Reader request, capnp::MessageBuilder& 
     throw rejected_as<message::Reason::UNPROCESSABLE>{
         fmt::format("{} has no handler for the request type @0x{:x} in this version of the program",
                     entity->name, request.getType())};
-  require_known_fields(handler->request, request.getBody());
+  check_request(handler->request, request.getBody(), handler->is_public);
   if (handler->has_responder && !request.getAcceptsLateReply())
     throw unknown_field_error{handler->name() +
                               " replies later in this version of the program, "
@@ -342,7 +343,7 @@ const char* dispatcher::label_of_flow(std::string_view entity) const {
 
 /// Work waits in these cases, which are checked in this order:
 /// 1. Its sender wants an answer, but this node does not know the sender's service.
-/// 2. This version of the program cannot handle it.
+/// 2. This version of the program cannot handle it, or would drop a field of a newer one.
 /// 3. Its handler, or the merge function of its entity, is parked after a crash.
 std::optional<std::string> dispatcher::reason_to_wait(StoredMessage::Reader pending,
                                                       queue_position position) {
@@ -351,6 +352,8 @@ std::optional<std::string> dispatcher::reason_to_wait(StoredMessage::Reader pend
   if (auto reason = reason_to_upgrade(pending)) return reason;
 
   const auto work = work_of(find_target(pending), pending);
+  if (auto reason = environment_.reason_of_postponed(work.subject.item))
+    if (!records_.drops_unknown_fields()) return describe(pending.getReceiver()) + ": " + *reason;
   if (environment_.has_crashed_twice(work)) return std::nullopt;  // It becomes a dead letter.
   if (auto reason = environment_.reason_to_park(work, position)) return reason;
   return reason_of_parked_merge(pending.getReceiver());
@@ -449,11 +452,11 @@ dispatch_result dispatcher::receive(StoredMessage::Reader pending) {
     reason = reason_of_aside(pending.getReceiver());
 
   if (!reason) {
-    handle(pending);
-    return ran{};
+    if (handle(pending)) return ran{};
+    reason = reason_to_wait(pending);
   }
 
-  if (!can_set_aside()) return waits{std::move(*reason)};
+  if (!can_set_aside()) return waits{reason.value_or("")};
   outcomes_.note_growth();
   set_aside(outbox_, pending);
   return ran{};
@@ -496,62 +499,79 @@ dispatch_result dispatcher::resume_entity(std::string_view owner) {
                         (!pending->getWantsAnswer() || outbox_.can_answer(*pending));
   if (reason && !may_park) return waits{std::move(*reason)};
 
-  // Consume the message and handle it in one log entry.
-  outbox_.put(section::procedure, procedure_name, edited_copy(*procedure, [&](auto changed) {
+  // Handle the message and consume it in one log entry.
+  if (reason)
+    outcomes_.fail(work_id_of(*pending), *pending, failure_kind::parked, *reason);
+  else if (!handle(*pending))
+    return waits{reason_to_wait(*pending).value_or("")};
+
+  // Read the procedure again, because an abandonment changes it.
+  const stored_message current{outbox_.get(section::procedure, procedure_name)};
+  outbox_.put(section::procedure, procedure_name, edited_copy(*current, [&](auto changed) {
                 changed.getJob().setAfter(data_of(names.front()));
               }));
   outbox_.erase(section::aside, names.front());
-  if (!reason)
-    handle(*pending);
-  else
-    outcomes_.fail(work_id_of(*pending), *pending, failure_kind::parked, *reason);
   return ran{};
+}
+
+bool dispatcher::handle(StoredMessage::Reader pending) {
+  const auto to = find_target(pending);
+  const auto running = work_of(to, pending);
+  const auto work = running.subject.item;
+
+  // Work that an operator has parked, or that has crashed two nodes, runs no handler.
+  if (const auto rule = outcomes_.find_park_rule(pending)) {
+    outcomes_.park(work, pending, *rule);
+    return true;
+  }
+  if (environment_.has_crashed_twice(running)) {
+    outcomes_.park_after_crashes(work, pending);
+    return true;
+  }
+
+  try {
+    environment_.supervise(running, [&] { run_message(to, pending); });
+  } catch (const parked_error&) {
+    throw;  // A merge function has just been parked. The work has not failed, and comes again.
+  } catch (const dropped_field_error& refusal) {
+    if (environment_.postpone(work, refusal.what())) return false;
+    on_handler_exception(to, pending, work);
+  } catch (...) {
+    on_handler_exception(to, pending, work);
+  }
+  return true;
 }
 
 /// What happens if the handler throws depends on the work:
 /// - If it rejects an input of a step (not of an undo), the step fails, and the flow starts to
 ///   undo.
 /// - Otherwise, the sender gets the failure as its answer, or a dead letter is stored.
-void dispatcher::handle(StoredMessage::Reader pending) {
-  const auto to = find_target(pending);
-  const auto running = work_of(to, pending);
-  const auto work = running.subject.item;
+void dispatcher::on_handler_exception(const target& to, StoredMessage::Reader pending,
+                                      work_id work) {
+  const auto cause = runner_.explain_exception(to.label());
 
-  // Work that an operator has parked, or that has crashed two nodes, runs no handler.
-  if (const auto rule = outcomes_.find_park_rule(pending))
-    return outcomes_.park(work, pending, *rule);
-  if (environment_.has_crashed_twice(running)) return outcomes_.park_after_crashes(work, pending);
-
-  try {
-    environment_.supervise(running, [&] { run_message(to, pending); });
-  } catch (const parked_error&) {
-    throw;  // A merge function has just been parked. The work has not failed, and comes again.
-  } catch (...) {
-    const auto cause = runner_.explain_exception(to.label());
-
-    // Failing the step is the flow's normal reaction to a rejection, and needs no dead letter.
-    const bool fails_step =
-        is_handler_rejection(cause.reason) && is_input_of_step(pending) && !pending.getIsUndo();
-    if (fails_step) {
-      try {
-        runner_.skip({*to.entity, text_of(pending.getReceiver().getKey())}, pending, cause.text,
-                     cause.code);
-        environment_.count(kind_of(pending), pending, "rejected");
-        return;
-      } catch (const rejected&) {
-        // Failing the step cancels its timers, which may exceed the limits of one transaction.
-        // Store a dead letter instead, so that the channel keeps moving.
-      }
+  // Failing the step is the flow's normal reaction to a rejection, and needs no dead letter.
+  const bool fails_step =
+      is_handler_rejection(cause.reason) && is_input_of_step(pending) && !pending.getIsUndo();
+  if (fails_step) {
+    try {
+      runner_.skip({*to.entity, text_of(pending.getReceiver().getKey())}, pending, cause.text,
+                   cause.code);
+      environment_.count(kind_of(pending), pending, "rejected");
+      return;
+    } catch (const rejected&) {
+      // Failing the step cancels its timers, which may exceed the limits of one transaction.
+      // Store a dead letter instead, so that the channel keeps moving.
     }
-
-    if (cause.reason != message::Reason::INTERNAL_ERROR)
-      return outcomes_.fail(work, pending, failure_kind::rejected, cause.text, cause.code);
-    // The exception is a bug, and its text may reveal internals. A dead letter gets the text, since
-    // only operators see it. An answer does not, since the sender may pass it on to a client.
-    outcomes_.fail(work, pending, failure_kind::internal_error,
-                   pending.getWantsAnswer() ? cause.text
-                                            : "internal error: " + rejection_from_exception().text);
   }
+
+  if (cause.reason != message::Reason::INTERNAL_ERROR)
+    return outcomes_.fail(work, pending, failure_kind::rejected, cause.text, cause.code);
+  // The exception is a bug, and its text may reveal internals. A dead letter gets the text, since
+  // only operators see it. An answer does not, since the sender may pass it on to a client.
+  outcomes_.fail(
+      work, pending, failure_kind::internal_error,
+      pending.getWantsAnswer() ? cause.text : "internal error: " + rejection_from_exception().text);
 }
 
 bool dispatcher::speculate(speculation& ahead, StoredMessage::Reader pending) {
@@ -609,7 +629,7 @@ dispatch_result dispatcher::fire(std::string_view scheduled, bool only_reclaims)
 
     // Erasing a timer and running its handler are one log entry.
     outbox_.erase(part, name);
-    handle(*timer);
+    if (!handle(*timer)) outbox_.put(part, name, bytes);
   }
   return ran{};
 }

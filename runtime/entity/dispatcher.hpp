@@ -58,7 +58,9 @@ class dispatcher {
   /// Handles a message or timer that need not wait. Sends the answer if the sender wants one.
   /// Stores a dead letter if the handler fails and there is no answer, or if the message has
   /// crashed two nodes.
-  void handle(message::StoredMessage::Reader pending);
+  /// @returns false if the handler would drop a field. Nothing has changed then, and from now on,
+  ///   reason_to_wait() has the cause.
+  bool handle(message::StoredMessage::Reader pending);
   /// Fires the timer, runs the procedure or expires the reply whose scheduled_name() is
   /// `scheduled`. With `only_reclaims`, skips everything but sweeps and expiries.
   dispatch_result fire(std::string_view scheduled, bool only_reclaims = false);
@@ -123,6 +125,8 @@ class dispatcher {
   bool runs_code(message::StoredMessage::Reader pending);
   /// Runs the handler of `pending`, and sends the answer. Propagates the handler's exception.
   void run_message(const target& to, message::StoredMessage::Reader pending);
+  /// Concludes `pending`, whose handler has thrown the current exception.
+  void on_handler_exception(const target& to, message::StoredMessage::Reader pending, work_id work);
   void on_cancellation(const entity_run& entity, message::StoredMessage::Reader pending,
                        handler_runner::canceller by);
   void on_abandonment(message::StoredMessage::Reader pending);

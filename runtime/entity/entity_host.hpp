@@ -80,6 +80,8 @@ struct handler_reports {
   std::multimap<std::uint64_t, work_report> waiting;
   std::size_t waiting_bytes = 0;
   std::uint64_t last_token = 0;
+  /// The reasons of dispatch_environment::postpone(), by work_id.
+  std::map<std::uint64_t, const char*> postponed;
 };
 
 class entity_host {

@@ -19,6 +19,7 @@
 #include "runtime/core/records/erased_text_check.hpp"
 #include "runtime/core/records/record_kinds.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
+#include "runtime/core/records/write_rules.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/operations/procedures.hpp"
@@ -172,34 +173,37 @@ void entity_transaction::run(kj::FunctionParam<void()> code) {
   });
 
   // Everything that can fail must fail here, because commit() must not.
-  if (environment_.checks_itself()) {
-    if (steps_) steps_->check_invariants();
-    check_texts();
-  }
+  if (steps_ && environment_.checks_itself()) steps_->check_invariants();
+  for (const auto& each : tables_) each.check_pages();
+  if (has_changed_data()) check_values();
   new_state_ = run_.state.edited_bytes();
   check_result();
 }
 
-/// Detects a handler that reads a text of its state after it has overwritten that text. Runs only
-/// in tests and simulations; see erased_text_check.
-void entity_transaction::check_texts() {
-  // Collect the stored texts that the handler may have overwritten.
+/// Applies write_rules.hpp and the erased_text_check to what the handler has written.
+void entity_transaction::check_values() {
   erased_text_check texts;
-  if (stored_state_ && run_.state.has_changes())
-    texts.add_stored(entity_.state, *stored_record<capnp::AnyPointer>{*stored_state_});
+  const auto state = run_.state.current();
+  if (run_.state.has_changes()) {
+    const auto replaced =
+        run_.state.was_erased() ? capnp::AnyPointer::Reader{} : run_.state.stored();
+    check_depth(entity_.state, replaced, state);
+    check_kept_fields(entity_.state, replaced, state, records_.records());
+    if (stored_state_) texts.add_stored(entity_.state, run_.state.stored());
+  }
   for (auto& each : tables_) {
     const auto listed = std::ranges::find(entity_.tables, each.name(), &detail::table_info::name);
-    if (listed != entity_.tables.end() && each.has_edits()) each.add_rows_to(texts, listed->row);
+    if (listed != entity_.tables.end()) each.check_rows(listed->row, texts);
   }
   if (!texts.has_stored_texts()) return;
 
-  // Compare them with everything that went into the handler, and that has come out of it.
+  // Compare the texts that the handler may have erased with all that went into it and came out.
   if (const auto* handler = input_.handler) {
     texts.add_input(handler->request, run_.body);
     texts.add_input(handler->reply, run_.answer.reply);
     texts.add_output(handler->reply, run_.reply.getRoot<capnp::AnyPointer>());
   }
-  texts.add_output(entity_.state, run_.state.read());
+  if (run_.state.has_changes()) texts.add_output(entity_.state, state);
   for (const auto& each : outgoing_)
     if (each.builder) texts.add_output(each.type, each.builder->getRoot<capnp::AnyPointer>());
   if (requests_) requests_->add_replies_to(texts);
@@ -747,15 +751,15 @@ void entity_transaction::commit_message(const staged_message& staged, transactio
 }
 
 void entity_transaction::commit_time_limit() {
-  records_.put(section::timer, time_limit_name(), serialize<message::StoredMessage>([&](auto out) {
-                 out.setPurpose(message::StoredMessage::Purpose::TIME_LIMIT);
-                 out.setCreatedMillis(run_.now_ms);
-                 out.setDueMillis(time_limit_->due_ms);
-                 out.setStep(time_limit_->step);
-                 set_address(out.initSender(), {environment_.service_name(), entity_.name},
-                             run_.key);
-                 out.setReceiver(out.getSender());
-               }));
+  records_.put(
+      section::timer, time_limit_name(), serialize<message::StoredMessage>([&](auto out) {
+        out.setPurpose(message::StoredMessage::Purpose::TIME_LIMIT);
+        out.setCreatedMillis(run_.now_ms);
+        out.setDueMillis(time_limit_->due_ms);
+        out.setStep(time_limit_->step);
+        set_address(out.initSender(), {environment_.service_name(), entity_.name}, run_.key);
+        out.setReceiver(out.getSender());
+      }));
 }
 
 /// Stores the entity's summary, or erases it if it is empty. A change of a row writes the summary

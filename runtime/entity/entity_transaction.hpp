@@ -131,7 +131,7 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   void cancel_requests(std::uint64_t type, std::string_view name);
   void charge_change(std::size_t bytes);
 
-  void check_texts();
+  void check_values();
   void check_result();
   std::size_t prepare(staged_message& staged);
   bool only_deletes(bool is_erased);

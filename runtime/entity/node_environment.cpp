@@ -178,6 +178,19 @@ bool node_environment::has_crashed_twice(const running_work& work) const {
   return understudy::has_crashed_twice(host_.node(), work);
 }
 
+bool node_environment::postpone(work_id work, const std::string& reason) {
+  // The reasons name only types, so there are few of them.
+  host_.reports().postponed[work] = intern_handler_label(reason);
+  return true;
+}
+
+std::optional<std::string> node_environment::reason_of_postponed(work_id work) const {
+  const auto& postponed = host_.reports().postponed;
+  const auto found = postponed.find(work);
+  if (found == postponed.end()) return std::nullopt;
+  return found->second;
+}
+
 void node_environment::supervise(const running_work& work, kj::FunctionParam<void()> run) {
   const handler_scope scope{host_.node().ports, work};
   run();

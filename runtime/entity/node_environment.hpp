@@ -34,6 +34,8 @@ class node_environment final : public dispatch_environment {
   std::optional<std::string> reason_to_park(const running_work& work,
                                             queue_position position) const override;
   bool has_crashed_twice(const running_work& work) const override;
+  bool postpone(work_id work, const std::string& reason) override;
+  std::optional<std::string> reason_of_postponed(work_id work) const override;
   void supervise(const running_work& work, kj::FunctionParam<void()> run) override;
   void measure(const char* label, kj::FunctionParam<void()> handler) override;
   bool checks_itself() const override;

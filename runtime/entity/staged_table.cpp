@@ -7,6 +7,7 @@
 // read them. That is a *gap*, and `highest_erased_` serves to detect it.
 #include "runtime/entity/staged_table.hpp"
 
+#include "runtime/core/records/write_rules.hpp"
 #include "runtime/entity/operations/procedures.hpp"
 #include "runtime/storage/state/ordered_overlay.hpp"
 
@@ -84,6 +85,13 @@ staged_table::staged_table(outbox& records, std::string_view owner, detail::stag
       generations_{{.id = stored.getId(), .is_stored = stored.getId() != 0}} {}
 
 std::optional<capnp::AnyPointer::Reader> staged_table::find(std::string_view key) {
+  const auto& changes = generations_.back().changes;
+  const auto changed = changes.find(key);
+  if (changed == changes.end() || changed->second == nullptr) return current(key);
+  return changed->second->shown.show(changed->second->message);
+}
+
+std::optional<capnp::AnyPointer::Reader> staged_table::current(std::string_view key) {
   check_row_key(name_, key);
 
   // The handler sees its own changes before the stored rows.
@@ -91,7 +99,7 @@ std::optional<capnp::AnyPointer::Reader> staged_table::find(std::string_view key
   const auto changed = changes.find(key);
   if (changed == changes.end()) return load(key);
   if (changed->second == nullptr) return std::nullopt;
-  return changed->second->getRoot<capnp::AnyPointer>().asReader();
+  return changed->second->message.getRoot<capnp::AnyPointer>().asReader();
 }
 
 /// Reads a stored row. Each read counts against the handler's memory budget, which thereby also
@@ -178,6 +186,7 @@ detail::raw_page staged_table::read(key_range keys, std::size_t limit, std::size
     bytes += key.size() + row.targetSize().wordCount * sizeof(capnp::word);
     page.rows.emplace_back(std::move(key), row);
   }
+  if (page.has_more && page.rows.size() < limit) page.is_unnoticed = &cut_pages_.emplace_back(true);
   if (!page.rows.empty()) page.cursor = cursor_at(page.rows.back().first);
   return page;
 }
@@ -206,38 +215,33 @@ void staged_table::assign_id() {
 capnp::AnyPointer::Builder staged_table::edit(std::string_view key) {
   auto& changes = generations_.back().changes;
   if (const auto changed = changes.find(key); changed != changes.end() && changed->second)
-    return changed->second->getRoot<capnp::AnyPointer>();
+    return changed->second->message.getRoot<capnp::AnyPointer>();
 
   // The first edit of a row starts from a copy, so that Readers of the old row stay valid.
-  const auto old = find(key);
-  auto root = start_row(key, !old);
+  const auto old = current(key);
+  auto root = start_row(key, old);
   if (old) root.set(*old);
   return root;
 }
 
-void staged_table::add_rows_to(erased_text_check& texts, capnp::StructSchema row) {
-  for (const auto& each : loaded_) texts.add_stored(row, *each);
-  for (auto& each : builders_) texts.add_output(row, each.getRoot<capnp::AnyPointer>());
-}
-
 capnp::AnyPointer::Builder staged_table::replace(std::string_view key) {
-  return start_row(key, !find(key));
+  return start_row(key, current(key));
 }
 
-capnp::AnyPointer::Builder staged_table::start_row(std::string_view key, bool is_new) {
-  constexpr unsigned first_segment_words = 32;
+capnp::AnyPointer::Builder staged_table::start_row(
+    std::string_view key, std::optional<capnp::AnyPointer::Reader> replaced) {
   charge_.add(open_row_bytes + key.size());
-  auto& builder = builders_.emplace_back(first_segment_words);
+  auto& row = written_.emplace_back(replaced.value_or(capnp::AnyPointer::Reader{}));
   // An entity with rows exists, even if its state is empty.
   if (!state_.exists()) state_.replace().initAsAnyStruct(0, 0);
   assign_id();
-  generations_.back().changes[std::string{key}] = &builder;
-  if (is_new) ++size_;
-  return builder.getRoot<capnp::AnyPointer>();
+  generations_.back().changes[std::string{key}] = &row;
+  if (!replaced) ++size_;
+  return row.message.getRoot<capnp::AnyPointer>();
 }
 
 void staged_table::erase(std::string_view key) {
-  if (find(key)) erase_existing(std::string{key});
+  if (contains(key)) erase_existing(std::string{key});
 }
 
 void staged_table::trim(std::uint64_t rows_kept) {
@@ -271,12 +275,31 @@ std::uint64_t staged_table::pin_for_fan_out() {
   return id();
 }
 
+void staged_table::check_pages() const {
+  if (std::ranges::count(cut_pages_, true) > 0)
+    throw limit_error{
+        "the size of the rows has cut a page of " + name_ +
+        " short, and the handler has called neither has_more() nor cursor(): ask for fewer rows, "
+        "or continue at the cursor"};
+}
+
+void staged_table::check_rows(capnp::StructSchema row, erased_text_check& texts) {
+  for (auto& each : written_) {
+    const auto written = each.message.getRoot<capnp::AnyPointer>().asReader();
+    check_depth(row, each.replaced, written);
+    check_kept_fields(row, each.replaced, written, records_.records());
+    if (!each.replaced.isNull()) texts.add_stored(row, each.replaced);
+    texts.add_output(row, written);
+  }
+  for (const auto& each : loaded_) texts.add_input(row, *each);
+}
+
 std::size_t staged_table::check_changes() const {
   const auto row_bytes_max = records_.environment().limits().message_bytes;
   std::size_t total = 0;
   for (const auto& each : generations_)
     for (const auto& [key, row] : each.changes) {
-      const auto bytes = row == nullptr ? 0 : size_in_bytes(*row);
+      const auto bytes = row == nullptr ? 0 : size_in_bytes(row->message);
       if (bytes > row_bytes_max)
         throw limit_error{fmt::format("the row {} of {} has {} bytes; the maximum is {}",
                                       quote_key(key), name_, bytes, row_bytes_max)};
@@ -293,7 +316,7 @@ void staged_table::commit() {
     if (!is_retired || each.is_pinned) {
       for (const auto& [key, row] : each.changes) {
         if (row != nullptr)
-          records_.put(section::row, sortable_hex(each.id) + key, to_bytes(*row));
+          records_.put(section::row, sortable_hex(each.id) + key, to_bytes(row->message));
         else
           records_.erase(section::row, sortable_hex(each.id) + key);
       }

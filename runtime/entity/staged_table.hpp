@@ -11,6 +11,7 @@
 /// reader that has found the table empty.
 
 #include "runtime/core/records/erased_text_check.hpp"
+#include "runtime/core/records/snapshots.hpp"
 #include "runtime/entity/table_access.hpp"
 #include "runtime/entity/work/outbox.hpp"
 
@@ -29,6 +30,7 @@ class staged_table final : public detail::table_access {
                std::size_t page_bytes_max);
 
   std::uint64_t size() const override { return size_; }
+  bool contains(std::string_view key) override { return current(key).has_value(); }
   std::optional<capnp::AnyPointer::Reader> find(std::string_view key) override;
   detail::raw_page read_from(std::string_view cursor, bool is_reverse, std::size_t limit) override;
   detail::raw_page read_between(std::string_view from, std::string_view to,
@@ -49,11 +51,13 @@ class staged_table final : public detail::table_access {
     return generations_.size() > 1 || !generations_.back().changes.empty();
   }
   /// Returns true if the handler has written a row.
-  bool has_edits() const { return !builders_.empty(); }
+  bool has_edits() const { return !written_.empty(); }
   /// Returns the size of the changes. Throws `rejected` if a row is too large.
   std::size_t check_changes() const;
-  /// Adds the rows that the handler has loaded and written, whose type is `row`, to `texts`.
-  void add_rows_to(erased_text_check& texts, capnp::StructSchema row);
+  /// Throws `rejected` if the handler has taken a page that was cut short for a whole one.
+  void check_pages() const;
+  /// Applies write_rules.hpp to the written rows, whose type is `row`, and adds them to `texts`.
+  void check_rows(capnp::StructSchema row, erased_text_check& texts);
   /// Writes the changes. Call after the fan-outs have been queued.
   void commit();
   /// Writes the table's entry in the entity's summary.
@@ -61,21 +65,31 @@ class staged_table final : public detail::table_access {
   bool has_had_rows() const { return size_ > 0 || !highest_erased_.empty(); }
 
  private:
+  struct written_row {
+    explicit written_row(capnp::AnyPointer::Reader previous) : replaced(previous) {}
+
+    counted_message_builder message{/*words=*/32};
+    capnp::AnyPointer::Reader replaced;  ///< A null pointer for a new row.
+    snapshots shown;
+  };
   /// The rows under one id.
   struct generation {
     std::uint64_t id = 0;
     bool is_stored = false;  ///< True if the partition may have rows under the id.
     bool is_pinned = false;  ///< True if a fan-out of this handler needs the rows.
     /// The written rows by key. Null stands for an erased row.
-    std::map<std::string, counted_message_builder*, std::less<>> changes = {};
+    std::map<std::string, written_row*, std::less<>> changes = {};
   };
 
+  /// Like find(), but the result follows later changes.
+  std::optional<capnp::AnyPointer::Reader> current(std::string_view key);
   std::optional<capnp::AnyPointer::Reader> load(std::string_view key);
   detail::raw_page read(key_range keys, std::size_t limit, std::size_t bytes_max);
   std::vector<std::string> first_keys(const key_range& keys, std::size_t count);
   std::string cursor_tag() const;
   bool has_gap_after(const std::string& position);
-  capnp::AnyPointer::Builder start_row(std::string_view key, bool is_new);
+  capnp::AnyPointer::Builder start_row(std::string_view key,
+                                       std::optional<capnp::AnyPointer::Reader> replaced);
   void assign_id();
   void erase_existing(const std::string& key);
 
@@ -89,7 +103,8 @@ class staged_table final : public detail::table_access {
   std::vector<generation> generations_;  ///< The last is the current one.
   // All Readers and Builders stay valid until the handler returns.
   std::list<stored_record<capnp::AnyPointer>> loaded_;
-  std::list<counted_message_builder> builders_;
+  std::list<written_row> written_;
+  std::list<bool> cut_pages_;  ///< See raw_page::is_unnoticed.
   memory_charge charge_;
 };
 

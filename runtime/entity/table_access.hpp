@@ -32,11 +32,14 @@ struct raw_page {
   std::string cursor = {};
   bool has_more = false;
   bool has_gap = false;
+  /// Set if the size of the rows has cut the page short. The handler fails while `*is_unnoticed`.
+  bool* is_unnoticed = nullptr;
 };
 
 class table_access {
  public:
   virtual std::uint64_t size() const = 0;
+  virtual bool contains(std::string_view key) = 0;
   virtual std::optional<capnp::AnyPointer::Reader> find(std::string_view key) = 0;
   virtual raw_page read_from(std::string_view cursor, bool is_reverse, std::size_t limit) = 0;
   virtual raw_page read_between(std::string_view from, std::string_view to, std::size_t limit) = 0;

@@ -3,7 +3,8 @@
 //
 // 1. Find the handler, and refuse a request with fields that this program does not know.
 // 2. Refuse it if it is parked, and note that it is running, in case it crashes the node.
-// 3. Run the handler on a guarded_view, which enforces the budget and the partition's bounds.
+// 3. Run the handler on a guarded_view, which enforces the budget, the declared keys and the
+//    partition's bounds.
 // 4. Serialize the reply, or translate the handler's exception (rejection_from_handler()).
 //
 // A *foreign* key is one that belongs to another partition.
@@ -17,10 +18,13 @@
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/crashes/parking.hpp"
+#include "runtime/node/settings/node_settings.hpp"
+#include "runtime/service/declared_keys.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/state/state.hpp"
 
+#include <fmt/format.h>
 #include <kj/exception.h>
 
 #include <exception>
@@ -33,19 +37,26 @@ namespace understudy {
 namespace {
 
 /// The view that a handler gets. Charges the request's budget before each change reaches `base`,
-/// and detects writes to the records of other partitions.
+/// and detects accesses to undeclared records, and to those of other partitions.
 class guarded_view final : public record_view {
  public:
   /// Only a step of a restore, for which `is_restore` is true, may store reserved keys.
-  guarded_view(const service& target, record_view& base, request_budget& budget,
-               message::Request::Reader request = {}, bool is_restore = false)
+  guarded_view(const service& target, const node_context& node, record_view& base,
+               request_budget& budget, message::Request::Reader request = {},
+               bool is_restore = false)
       : target_(target),
+        node_(node),
         base_(base),
         budget_(budget),
         partition_(base.partition()),
         request_(request),
         is_restore_(is_restore) {}
 
+  /// Stops the handler `label` at an access to anything but `declared`.
+  void restrict_to(key_set declared, const char* label) {
+    declared_.emplace(std::move(declared));
+    label_ = label;
+  }
   /// Returns the first stored key that was written and belongs to another partition.
   const std::optional<std::string>& foreign_key() const { return foreign_key_; }
   /// Returns the latest record that was read and can be shared.
@@ -64,29 +75,42 @@ class guarded_view final : public record_view {
   /// erases records would otherwise fail on them forever.
   void erase(std::string_view key) override {
     budget_.charge_change(key.size());
+    check_declared(key);
     if (is_first_foreign(key) && !base_.get(key)) foreign_key_ = key;
     base_.erase(key);
   }
   void clear() override {
     budget_.charge_change(0);
+    check_whole_partition();
     base_.clear();
   }
 
   record_bytes get(std::string_view key) override {
+    check_declared(key);
     auto found = base_.get(key);
+    if (!found) check_own_partition(key);
     budget_.charge_read(found.is_copy() ? found->size() : 0);
     // The reply may refer to a large record instead of copying it (serialize_with_tail()).
     if (found.can_share()) large_record_ = found.share();
     return found;
   }
   std::vector<record_bytes> siblings(std::string_view key) override {
+    check_declared(key);
     auto found = base_.siblings(key);
+    if (found.empty()) check_own_partition(key);
     for (const auto& each : found) budget_.charge_read(each.is_copy() ? each->size() : 0);
     return found;
   }
-  std::uint64_t size() override { return base_.size(); }
-  bool empty() override { return base_.empty(); }
+  std::uint64_t size() override {
+    check_whole_partition();
+    return base_.size();
+  }
+  bool empty() override {
+    check_whole_partition();
+    return base_.empty();
+  }
   std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, const record_callback& f) override {
+    check_whole_partition();
     return base_.scan(cursor, budget, f);
   }
   std::int64_t now_ms() const override { return base_.now_ms(); }
@@ -95,14 +119,48 @@ class guarded_view final : public record_view {
   }
   void read_only() override { base_.read_only(); }
   void use_reserve() override { base_.use_reserve(); }
-  std::uint64_t revision(std::string_view key) override { return base_.revision(key); }
+  std::uint64_t revision(std::string_view key) override {
+    check_declared(key);
+    return base_.revision(key);
+  }
   partition_id partition() const override { return partition_; }
   std::string_view trace() const override { return text_of(request_.getTrace()); }
   bool is_from_program() const override { return request_.getIsFromProgram(); }
+  bool drops_unknown_fields() const override {
+    if (!node_.access.settings) return false;
+    const auto settings = node_.access.settings->current();
+    const auto* own = settings->parsed.find_service(target_.name());
+    return own != nullptr && own->drop_unknown_fields;
+  }
 
  private:
+  void check_declared(std::string_view stored_key) {
+    if (!declared_) return;
+    const auto key = target_.kinds().parse_key(stored_key).key;
+    if (!declared_->contains(key))
+      refuse(fmt::format("accesses the key {}, which declare_keys() omits; add it there",
+                         quote_key(key)));
+  }
+  void check_whole_partition() {
+    if (declared_ && !declared_->has_whole_partition())
+      refuse(
+          "counts, scans or clears the records, but declares only keys; return all_partitions() "
+          "from declare_keys(), or set `all_records`");
+  }
+  /// Stops a handler that has a whole partition, and that looks for a record of another one.
+  void check_own_partition(std::string_view missing_key) {
+    if (!declared_ || !declared_->has_whole_partition() || declared_->runs_in_all_partitions())
+      return;
+    if (is_first_foreign(missing_key))
+      refuse("cannot read outside its partition: " +
+             foreign_key_message(target_, missing_key, partition_));
+  }
+  [[noreturn]] void refuse(const std::string& text) {
+    budget_.stop(std::make_exception_ptr(rejected{label_ + (' ' + text)}));
+  }
   void check_put(std::string_view key, std::string_view value) {
     budget_.charge_change(key.size() + value.size());
+    check_declared(key);
     if (!is_restore_ && is_reserved(key))
       budget_.stop(std::make_exception_ptr(rejected{
           "the key " + quote_key(key) + " is reserved for the framework; use another key"}));
@@ -126,11 +184,14 @@ class guarded_view final : public record_view {
   }
 
   const service& target_;
+  const node_context& node_;
   record_view& base_;
   request_budget& budget_;
   partition_id partition_;
   message::Request::Reader request_;
   bool is_restore_;
+  std::optional<declared_keys> declared_;
+  const char* label_ = "";
   std::optional<std::string> foreign_key_;
   pinned_bytes large_record_;
 };
@@ -189,15 +250,9 @@ running_work classify_request(const service::request_type& type, message::Reques
   return running_work::of_request(type.label, key, sender, body);
 }
 
-/// Runs a handler. A simulated node also checks the texts that the handler has stored and returned.
-void run_request_handler(const node_context& node, const service::request_type& type,
-                         record_view& records, capnp::AnyPointer::Reader body,
-                         capnp::MessageBuilder& reply) {
-  if (!node.is_simulated()) {
-    type.run(records, body, reply);
-    return;
-  }
-
+/// Runs a handler, and checks the texts that it has stored and returned.
+void run_request_handler(const service::request_type& type, record_view& records,
+                         capnp::AnyPointer::Reader body, capnp::MessageBuilder& reply) {
   erased_text_check texts;
   type.run(records, body, reply);
   if (!texts.has_stored_texts()) return;
@@ -208,13 +263,25 @@ void run_request_handler(const node_context& node, const service::request_type& 
 
 }  // namespace
 
-void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader body) {
-  if (body.isStruct()) require_known_fields(schema, body.getAs<capnp::AnyStruct>());
+void check_request(capnp::StructSchema schema, capnp::AnyPointer::Reader body, bool is_public) {
+  if (body.isStruct()) check_request(schema, body.getAs<capnp::AnyStruct>(), is_public);
 }
 
-void require_known_fields(capnp::StructSchema schema, capnp::AnyStruct::Reader body) {
-  if (const auto unknown = find_unknown_field(schema, body))
-    throw unknown_field_error{"the request sets " + *unknown + "; upgrade all nodes first"};
+void check_request(capnp::StructSchema schema, capnp::AnyStruct::Reader body, bool is_public) {
+  const auto unknown = [](const std::string& part) {
+    return unknown_field_error{"the request sets " + part + "; upgrade all nodes first"};
+  };
+  if (!is_public) {
+    if (const auto part = find_unknown_field(schema, body)) throw unknown(*part);
+    return;
+  }
+
+  const auto fault = find_fault_of_request(schema, body);
+  if (!fault) return;
+  if (fault->what == request_fault::kind::unknown_field) throw unknown(fault->part);
+  throw inner_rejection{{message::Reason::MALFORMED,
+                         fault->part + " must be a finite number, because the field lacks the "
+                                       "annotation allowNonFinite of understudy/check.capnp"}};
 }
 
 std::string cut_rejection_text(std::string_view text, std::size_t size) {
@@ -304,7 +371,7 @@ execution_result execute(const service& target, message::Request::Reader request
                       "service " + target.name() + " has no such request"}};
 
   try {
-    require_known_fields(type->request, request.getBody());
+    check_request(type->request, request.getBody(), !type->is_internal);
     const key_function_scope finding_key{node, *type, request.getBody(),
                                          sender_id{request.getSender()}};
     const unparked_scope running{node, classify_request(*type, request)};
@@ -312,9 +379,14 @@ execution_result execute(const service& target, message::Request::Reader request
     // The handler runs under a budget, on a view that watches its writes.
     small_message_builder reply;
     request_budget budget{limits, &reply};
-    guarded_view guard{target, records, budget, request,
+    guarded_view guard{target,
+                       node,
+                       records,
+                       budget,
+                       request,
                        /*is_restore=*/type == &import_request_type()};
-    budget.run([&] { run_request_handler(node, *type, guard, request.getBody(), reply); });
+    if (type->can_exceed_keys) guard.restrict_to(type->keys_of(request.getBody()), type->label);
+    budget.run([&] { run_request_handler(*type, guard, request.getBody(), reply); });
 
     if (guard.foreign_key()) {
       const auto declared = type->keys_of ? type->keys_of(request.getBody()) : key_set{};
@@ -340,12 +412,12 @@ periodic_task_result execute(const service& target, const service::periodic_task
 
     const unparked_scope running{node, running_work::without_key(periodic.label)};
     request_budget budget{request_limits{bytes_max}};
-    guarded_view guard{target, records, budget};
+    guarded_view guard{target, node, records, budget};
+    guard.restrict_to({.partition = records.partition().index}, periodic.label);
     bool has_more = false;
-    std::optional<erased_text_check> texts;
-    if (node.is_simulated()) texts.emplace();
+    erased_text_check texts;
     budget.run([&] { has_more = periodic.run(guard); });
-    if (texts) texts->verify();
+    texts.verify();
 
     if (!guard.foreign_key()) return {has_more};
     return {false, foreign_write_rejection(target, guard, periodic.label, {})};

@@ -5,9 +5,9 @@
 /// The view collects the changes to the records. The caller keeps the changes on success, and must
 /// discard the changes after a rejection.
 ///
-/// A write to a record of another partition is a rejection too, because no read would ever find
-/// that record. So is a write to a reserved key, and a handler that exceeds its limits
-/// (request_budget.hpp).
+/// An access to a record that the request has not declared, or that belongs to another partition,
+/// is a rejection too, because the record would seem not to exist. So is a write to a reserved key,
+/// and a handler that exceeds its limits (request_budget.hpp).
 ///
 /// If a handler throws, the request is rejected. An exception other than `rejected` or
 /// `unavailable` is an internal error, whose text goes to the log and not to the client. One
@@ -45,9 +45,10 @@ struct inner_rejection : rejected {
 };
 
 /// Throws unknown_field_error if the request `body` sets a field that `schema` lacks
-/// (unknown_fields.hpp).
-void require_known_fields(capnp::StructSchema schema, capnp::AnyPointer::Reader body);
-void require_known_fields(capnp::StructSchema schema, capnp::AnyStruct::Reader body);
+/// (unknown_fields.hpp). If clients may send the type, also rejects NaN and infinities as
+/// malformed.
+void check_request(capnp::StructSchema schema, capnp::AnyPointer::Reader body, bool is_public);
+void check_request(capnp::StructSchema schema, capnp::AnyStruct::Reader body, bool is_public);
 
 struct execution_result {
   std::string reply;  ///< The reply as a Cap'n Proto stream message; empty if `error` is set.

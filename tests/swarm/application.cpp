@@ -154,7 +154,15 @@ void tally::on(Get::Reader get, Total::Builder out) const {
 
 void inbox::on(Deliver::Reader deliver) {
   note_handler(deliver.getMark() / static_cast<std::uint64_t>(mark_kind::count));
-  edit().setMarks(append(read().getMarks(), deliver.getMark()));
+  if (deliver.getMark() % 2 == 0)
+    return edit().setMarks(append(read().getMarks(), deliver.getMark()));
+
+  // Grow the list by hand, from a Reader that follows an edit.
+  auto state = edit();
+  const auto old = read().getMarks();
+  auto marks = state.initMarks(old.size() + 1);
+  for (unsigned i = 0; i < old.size(); ++i) marks.set(i, old[i]);
+  marks.set(old.size(), deliver.getMark());
 }
 
 void inbox::on(Ask::Reader ask) {

@@ -159,7 +159,7 @@ struct journey : steps<journey, Journey> {
   using requests = list<Await>;
   using messages = list<Due, Cancel, answer<Await>>;
   static auto plan() {
-    return std::array{step{"pay", &journey::pay, &journey::refund},
+    return std::array{step{"pay", &journey::pay, &journey::refund}.within(std::chrono::seconds{1}),
                       step{"deliver", &journey::deliver}};
   }
   void on(Await::Reader await, responder<Total> client);

@@ -314,7 +314,7 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     run.actor = object_.get();
     if (handler->has_responder)
       run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
-    require_known_fields(handler->request, fields);
+    check_request(handler->request, fields, handler->is_public);
     if (handler->allow && !request->is_from_program())
       require_access(*handler, run, request->origin() ? request->origin()->caller : principal{});
     handler->run(run);

@@ -2,6 +2,8 @@
 
 #include <understudy/service.hpp>
 
+#include "runtime/core/records/snapshots.hpp"
+
 #include <kj/encoding.h>
 
 #include <algorithm>
@@ -24,18 +26,28 @@ void check_entity_key(std::string_view key) {
                    quote_key(key)};
 }
 
-capnp::AnyPointer::Reader staged_state::read() {
+capnp::AnyPointer::Reader staged_state::stored() {
+  return stored_ ? stored_->getRoot<capnp::AnyPointer>() : capnp::AnyPointer::Reader{};
+}
+
+capnp::AnyPointer::Reader staged_state::current() {
   if (is_edited_) return edited_->getRoot<capnp::AnyPointer>().asReader();
-  return exists() ? stored_->getRoot<capnp::AnyPointer>() : capnp::AnyPointer::Reader{};
+  return was_erased_ ? capnp::AnyPointer::Reader{} : stored();
+}
+
+capnp::AnyPointer::Reader staged_state::read() {
+  if (!is_edited_) return current();
+  if (!snapshots_) snapshots_ = std::make_shared<snapshots>();
+  return snapshots_->show(*edited_);
 }
 
 capnp::AnyPointer::Builder staged_state::edit() {
   if (is_edited_) return edited_->getRoot<capnp::AnyPointer>();
 
   // Copy on write: the stored bytes must stay unchanged in case the handler throws.
-  const auto current = read();
+  const auto original = current();
   auto root = replace();
-  root.set(current);
+  root.set(original);
   return root;
 }
 

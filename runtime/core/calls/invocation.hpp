@@ -122,7 +122,11 @@ class staged_state {
 
   bool exists() const { return is_edited_ || (stored_ && !was_erased_); }
   /// Returns the current state, which is a null pointer if the entity does not exist.
+  capnp::AnyPointer::Reader current();
+  /// Like current(), but later changes leave the result as it is. See snapshots.hpp.
   capnp::AnyPointer::Reader read();
+  /// Returns the state from before the handler, which is a null pointer if there was none.
+  capnp::AnyPointer::Reader stored();
   /// Returns the root of the new state, which starts as a copy of the current state.
   capnp::AnyPointer::Builder edit();
   /// Returns the root of the new state, which is a null pointer that the caller must set. Readers
@@ -143,6 +147,7 @@ class staged_state {
   std::optional<small_message_builder> edited_;
   /// The replaced and deleted roots of `edited_`, which Cap'n Proto would otherwise zero.
   std::vector<capnp::Orphan<capnp::AnyPointer>> retired_;
+  std::shared_ptr<snapshots> snapshots_;  ///< Null until a read follows an edit.
   bool is_edited_ = false;
   bool was_erased_ = false;
 };

@@ -3,7 +3,9 @@
 #include <capnp/dynamic.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <functional>
+#include <set>
 #include <stdexcept>
 #include <utility>
 #include <vector>
@@ -14,6 +16,34 @@ namespace {
 
 /// The checks of one thread form a stack, which each check links through `outer_`.
 thread_local erased_text_check* innermost_text_check = nullptr;
+
+bool has_nul_inside(capnp::AnyPointer::Reader pointer);
+
+bool has_nul_inside(capnp::AnyStruct::Reader value) {
+  for (const auto each : value.getPointerSection())
+    if (has_nul_inside(each)) return true;
+  return false;
+}
+
+/// Returns true if a list of bytes below `pointer` ends like a text, and has a further NUL byte.
+/// Needs no schema, and is therefore several times as fast as visit_texts().
+bool has_nul_inside(capnp::AnyPointer::Reader pointer) {
+  const auto kind = pointer.getPointerType();
+  if (kind == capnp::PointerType::STRUCT) return has_nul_inside(pointer.getAs<capnp::AnyStruct>());
+  if (kind != capnp::PointerType::LIST) return false;
+
+  auto list = pointer.getAs<capnp::AnyList>();
+  if (list.getElementSize() == capnp::ElementSize::BYTE) {
+    const auto raw = list.getRawBytes().asChars();
+    const std::string_view bytes{raw.begin(), raw.size()};
+    return bytes.ends_with('\0') && bytes.find('\0') + 1 < bytes.size();
+  }
+  if (list.getElementSize() == capnp::ElementSize::POINTER ||
+      list.getElementSize() == capnp::ElementSize::INLINE_COMPOSITE)
+    for (const auto each : list.as<capnp::List<capnp::AnyStruct>>())
+      if (has_nul_inside(each)) return true;
+  return false;
+}
 
 using text_visitor = std::function<void(capnp::StructSchema::Field, std::string_view)>;
 
@@ -45,7 +75,7 @@ void for_each_text(capnp::StructSchema type, capnp::AnyPointer::Reader root,
   if (root.isStruct() && type != capnp::StructSchema{})
     visit_texts({}, root.getAs<capnp::DynamicStruct>(type), visit);
 } catch (const kj::Exception&) {
-  // A real node accepts a value that is malformed in a part that no handler reads.
+  // A value may be malformed in a part that no handler reads.
 }
 
 /// Returns the length of each run of NUL bytes. A single one within a text is taken for a
@@ -73,34 +103,45 @@ erased_text_check* erased_text_check::current() {
   return innermost_text_check;
 }
 
-void erased_text_check::add_stored(capnp::StructSchema type, capnp::AnyPointer::Reader value) {
-  for_each_text(type, value, [this](auto, std::string_view text) {
-    stored_sizes_.insert(text.size());
-    for (const auto length : nul_runs_in(text)) supplied_runs_.insert(length);
-  });
+void erased_text_check::add_stored(capnp::StructSchema type, capnp::AnyPointer::Reader value,
+                                   std::shared_ptr<const void> owner) {
+  // A struct without pointers has no text.
+  if (type.getProto().getStruct().getPointerCount() > 0)
+    stored_.push_back({type, value, std::move(owner)});
 }
 
 void erased_text_check::add_input(capnp::StructSchema type, capnp::AnyPointer::Reader value) {
-  for_each_text(type, value, [this](auto, std::string_view text) {
-    for (const auto length : nul_runs_in(text)) supplied_runs_.insert(length);
-  });
+  inputs_.push_back({type, value});
 }
 
 void erased_text_check::add_output(capnp::StructSchema type, capnp::AnyPointer::Reader value) {
+  if (!has_nul_inside(value)) return;
   for_each_text(type, value, [this](auto field, std::string_view text) {
     for (const auto length : nul_runs_in(text)) written_runs_.emplace(length, field);
   });
 }
 
 void erased_text_check::verify() const {
+  if (written_runs_.empty()) return;
+  std::set<std::size_t> stored_sizes;
+  std::set<std::size_t> supplied_runs;
+  const auto add_runs = [&](auto, std::string_view text) {
+    for (const auto length : nul_runs_in(text)) supplied_runs.insert(length);
+  };
+  for (const auto& each : inputs_) for_each_text(each.type, each.root, add_runs);
+  for (const auto& each : stored_)
+    for_each_text(each.type, each.root, [&](auto field, std::string_view text) {
+      stored_sizes.insert(text.size());
+      add_runs(field, text);
+    });
+
   for (const auto& [length, field] : written_runs_) {
     // An erased text leaves as many zeros as it had bytes. But an input may have supplied them.
-    const bool is_erased_text = stored_sizes_.contains(length) && !supplied_runs_.contains(length);
+    const bool is_erased_text = stored_sizes.contains(length) && !supplied_runs.contains(length);
     if (!is_erased_text) continue;
     throw std::logic_error{fmt::format(
-        "the handler has written {} NUL bytes to {}.{}: setting a field erases its old text, also "
-        "for a Reader from after edit(); copy the old text into a std::string before you set the "
-        "field",
+        "the handler has written {} NUL bytes to {}.{}: setting a field erases the text that a "
+        "Builder has returned; copy the old text into a std::string before you set the field",
         length, field.getContainingStruct().getShortDisplayName().cStr(),
         field.getProto().getName().cStr())};
   }

@@ -2,8 +2,8 @@
 /// The set of records that a request may access, which the service declares before the request
 /// runs.
 ///
-/// The key set determines the partition that executes the request, so a handler must not access any
-/// record outside the set.
+/// The key set determines the partition that executes the request, so an access to any other record
+/// is rejected, with any number of partitions.
 
 #include "runtime/core/records/partition.hpp"
 

@@ -1,7 +1,7 @@
 #include <understudy/record.hpp>
 
 #include "runtime/core/calls/request_budget.hpp"
-#include "runtime/core/records/erased_text_check.hpp"
+#include "runtime/core/records/write_rules.hpp"
 
 #include <capnp/any.h>
 
@@ -223,6 +223,7 @@ capnp::ReaderOptions record_reader_options() {
   // that reads a large value in a loop would exceed the limit.
   capnp::ReaderOptions options;
   options.traversalLimitInWords = kj::maxValue;
+  options.nestingLimit = stored_depth_max;
   return options;
 }
 
@@ -234,74 +235,6 @@ std::vector<record_bytes> record_view::siblings(std::string_view key) {
 
 void require_write_access() {
   if (auto* budget = request_budget::current()) budget->require_writable();
-}
-
-raw_record::raw_record(record_view& view, std::string key) : view_(view), key_(std::move(key)) {
-  charge_.add(sizeof(raw_record) + 2 * key_.size());  // `records<T>` has a second copy of the key.
-}
-
-bool raw_record::exists() {
-  return builder_.has_value() || reader() != nullptr;
-}
-
-void raw_record::erase() {
-  discard();
-  view_.erase(key_);
-}
-
-void raw_record::discard() {
-  builder_.reset();
-  reader_.reset();
-  loaded_ = false;
-}
-
-void raw_record::flush() {
-  if (!builder_) return;
-  if (auto* texts = erased_text_check::current())
-    texts->add_output(type_, builder_->getRoot<capnp::AnyPointer>());
-  reader_.reset();  // The reader may point into the bytes that are replaced below.
-
-  // Keep the message, because the handler may continue to use its Builder. The next flush stores
-  // the message again.
-  if (overwrites_)
-    view_.overwrite(key_, to_bytes(*builder_));
-  else
-    view_.put(key_, to_bytes(*builder_));
-}
-
-capnp::MessageReader* raw_record::reader() {
-  // Load on first use, so that a handler that only overwrites the record never reads it.
-  if (!loaded_) {
-    stored_ = view_.get(key_);
-    if (stored_.is_copy()) charge_.add(stored_->size());
-    loaded_ = true;
-    if (stored_) reader_.emplace(as_words(*stored_), record_reader_options());
-  }
-  return reader_ ? &*reader_ : nullptr;
-}
-
-/// Flushes first, so that the siblings from the view include the changes of this request.
-std::vector<capnp::MessageReader*> raw_record::sibling_readers() {
-  flush();
-  siblings_ = view_.siblings(key_);
-  sibling_readers_.clear();
-  std::vector<capnp::MessageReader*> result;
-  for (const auto& each : siblings_) {
-    sibling_readers_.push_back(
-        std::make_unique<capnp::FlatArrayMessageReader>(as_words(*each), record_reader_options()));
-    result.push_back(sibling_readers_.back().get());
-  }
-  return result;
-}
-
-capnp::MessageBuilder& raw_record::new_builder(bool overwrites, capnp::StructSchema type) {
-  // Stop a read-only request at its first edit, and not only when the change is stored.
-  require_write_access();
-  type_ = type;
-  if (auto* texts = erased_text_check::current(); texts != nullptr && reader_)
-    texts->add_stored(type, reader_->getRoot<capnp::AnyPointer>());
-  overwrites_ = overwrites;
-  return builder_.emplace();
 }
 
 }  // namespace understudy

@@ -108,6 +108,7 @@ class kind_view final : public record_view {
   void read_only() override { base_.read_only(); }
   std::uint64_t revision(std::string_view key) override { return base_.revision(full_key(key)); }
   partition_id partition() const override { return base_.partition(); }
+  bool drops_unknown_fields() const override { return base_.drops_unknown_fields(); }
 
  private:
   std::string full_key(std::string_view key) const;

@@ -1,14 +1,18 @@
-// The file has two halves:
+// The file has three parts:
 // 1. layout_cache compiles a schema into a struct_layout. Its *footprint* is a mask of the bits and
 //    pointers that the known fields occupy. Its *scope* lists the fields whose values need a closer
 //    look: enums, unions, and pointers to further structs.
 // 2. layout_checker walks a message. Anything other than a default outside the footprint belongs to
 //    an unknown field. Inside it, an enumerant or a union member may be unknown.
+// 3. dropped_in_struct() walks a stored value beside the value that replaces it.
 
 #include "runtime/core/records/unknown_fields.hpp"
 
 #include <algorithm>
+#include <bit>
+#include <cmath>
 #include <cstdint>
+#include <cstring>
 #include <deque>
 #include <unordered_map>
 #include <vector>
@@ -16,6 +20,9 @@
 namespace understudy {
 
 namespace {
+
+/// The id of the annotation `allowNonFinite` in understudy/check.capnp.
+constexpr std::uint64_t non_finite_annotation = 0xc7e2940b5da1f683;
 
 /// The parts of a struct that some fields occupy.
 struct footprint {
@@ -61,6 +68,13 @@ struct field_scope {
     capnp::EnumSchema schema;
     std::size_t enumerants = schema.getEnumerants().size();
   };
+  /// A floating-point number that must be finite in a client's request.
+  struct number_field {
+    std::size_t offset;  ///< In bytes.
+    bool is_double;
+    std::uint64_t default_bits;
+    std::string name;
+  };
   struct pointer_field {
     std::uint32_t index;
     const struct_layout* target;  ///< The layout of the struct, or of the list's elements.
@@ -72,6 +86,7 @@ struct field_scope {
   };
 
   std::vector<enum_field> enums;
+  std::vector<number_field> numbers;
   std::vector<pointer_field> pointers;
   std::vector<union_field> unions;
   /// For a group in a union: the space of the other members, which a new field of the group reuses.
@@ -164,14 +179,30 @@ class layout_cache {
       return;
     }
     const auto slot = field.getProto().getSlot();
-    add_slot(type, slot.getOffset(), owner, scope, used);
-    if (type.isEnum()) scope.enums.back().default_value = slot.getDefaultValue().getEnum();
+    add_slot(type, slot.getOffset(), owner, field, scope, used);
+
+    const auto preset = slot.getDefaultValue();
+    if (type.isEnum()) scope.enums.back().default_value = preset.getEnum();
+    if (must_be_finite(type, field))
+      scope.numbers.back().default_bits = type.isFloat64()
+                                              ? std::bit_cast<std::uint64_t>(preset.getFloat64())
+                                              : std::bit_cast<std::uint32_t>(preset.getFloat32());
   }
 
-  /// Adds one value. `offset` counts in units of the type's size, or in pointers.
+  /// `type` is that of `field`, or of its elements.
+  static bool must_be_finite(capnp::Type type, capnp::StructSchema::Field field) {
+    for (const auto each : field.getProto().getAnnotations())
+      if (each.getId() == non_finite_annotation) return false;
+    return type.isFloat32() || type.isFloat64();
+  }
+
+  /// Adds one value of `field`. `offset` counts in units of the type's size, or in pointers.
   void add_slot(capnp::Type type, std::uint32_t offset, const std::string& owner,
-                field_scope& scope, footprint& used) {
+                capnp::StructSchema::Field field, field_scope& scope, footprint& used) {
     if (type.isVoid()) return;
+    if (must_be_finite(type, field))
+      scope.numbers.push_back({std::size_t{offset} * data_bits_of(type) / 8, type.isFloat64(), 0,
+                               owner + '.' + field.getProto().getName().cStr()});
     if (type.isEnum()) scope.enums.push_back({offset, 0, type.asEnum()});
     if (const auto bits = data_bits_of(type); bits > 0) {
       used.add_bits(std::size_t{offset} * bits, bits);
@@ -182,15 +213,16 @@ class layout_cache {
     used.add_pointer(offset);
     if (type.isStruct()) scope.pointers.push_back({offset, &layout_of(type.asStruct()), false});
     if (type.isList())
-      scope.pointers.push_back({offset, &element_layout(type.asList(), owner), true});
+      scope.pointers.push_back({offset, &element_layout(type.asList(), owner, field), true});
   }
 
-  const struct_layout& element_layout(capnp::ListSchema list, const std::string& owner) {
+  const struct_layout& element_layout(capnp::ListSchema list, const std::string& owner,
+                                      capnp::StructSchema::Field field) {
     const auto element = list.getElementType();
     if (element.isStruct()) return layout_of(element.asStruct());
     auto& layout = layouts_.emplace_back();
     layout.name = "a list element in " + owner;
-    add_slot(element, 0, owner, layout.fields, layout.known);
+    add_slot(element, 0, owner, field, layout.fields, layout.known);
     return layout;
   }
 
@@ -218,29 +250,53 @@ bool is_default_value(capnp::AnyPointer::Reader pointer) {
   return list.size() == 0 || is_empty_text;
 }
 
-/// Checks one request. Each check returns false after storing the description of an unknown part.
+/// Returns the 16 bits at `offset`, or 0 if an older, shorter struct lacks them.
+std::uint16_t read_u16(capnp::AnyStruct::Reader value, std::size_t offset) {
+  const auto data = value.getDataSection();
+  if (2 * offset + 2 > data.size()) return 0;
+  return static_cast<std::uint16_t>(data[2 * offset] | data[2 * offset + 1] << 8);
+}
+
+/// A number is stored XOR its default. The default itself is the program's own choice, and passes.
+bool is_finite(const field_scope::number_field& field, capnp::AnyStruct::Reader value) {
+  const auto data = value.getDataSection();
+  const auto size = field.is_double ? sizeof(double) : sizeof(float);
+  std::uint64_t bits = 0;
+  if (field.offset + size <= data.size()) std::memcpy(&bits, data.begin() + field.offset, size);
+  if (bits == 0) return true;
+  bits ^= field.default_bits;
+  if (field.is_double) return std::isfinite(std::bit_cast<double>(bits));
+  return std::isfinite(std::bit_cast<float>(static_cast<std::uint32_t>(bits)));
+}
+
+/// Checks one value. Each check returns false after storing the description of a fault.
 class layout_checker {
  public:
+  enum class numbers { any, finite };
+  explicit layout_checker(numbers allowed = numbers::any) : allowed_(allowed) {}
+
   bool check_struct(const struct_layout& layout, capnp::AnyStruct::Reader value) {
     return check_unused(layout, value, layout.known, listed_parts::used) &&
            check_scope(layout, layout.fields, value);
   }
-  std::string take_finding() { return std::move(finding_); }
+  /// Like check_struct(), but looks only for unknown fields of `value` itself.
+  bool check_own_fields(const struct_layout& layout, capnp::AnyStruct::Reader value) {
+    return check_unused(layout, value, layout.known, listed_parts::used);
+  }
+  std::optional<request_fault> take_finding() { return std::move(finding_); }
 
  private:
   /// Tells which parts of a struct a footprint lists.
   enum class listed_parts { used, unused };
 
   bool report(const std::string& part) {
-    finding_ = part + " that this version of the program lacks";
+    finding_ = {request_fault::kind::unknown_field,
+                part + " that this version of the program lacks"};
     return false;
   }
 
-  /// Returns the 16 bits at `offset`, or 0 if an older, shorter struct lacks them.
-  static std::uint16_t read_u16(capnp::AnyStruct::Reader value, std::size_t offset) {
-    const auto data = value.getDataSection();
-    if (2 * offset + 2 > data.size()) return 0;
-    return static_cast<std::uint16_t>(data[2 * offset] | data[2 * offset + 1] << 8);
+  bool checks_numbers_of(const field_scope& scope) const {
+    return allowed_ == numbers::finite && !scope.numbers.empty();
   }
 
   /// Checks that the unused parts of `value` hold defaults.
@@ -275,6 +331,13 @@ class layout_checker {
         return report(std::string{"an enumerant of "} + each.schema.getShortDisplayName().cStr());
     }
 
+    if (checks_numbers_of(scope))
+      for (const auto& each : scope.numbers) {
+        if (is_finite(each, value)) continue;
+        finding_ = {request_fault::kind::non_finite_number, each.name};
+        return false;
+      }
+
     // A struct of an older version has fewer pointers.
     const auto pointers = value.getPointerSection();
     for (const auto& each : scope.pointers)
@@ -302,16 +365,106 @@ class layout_checker {
     auto list = pointer.getAs<capnp::AnyList>();
     const auto size = list.getElementSize();
     if (size == capnp::ElementSize::BIT || size == capnp::ElementSize::VOID) return true;
-    if (size != capnp::ElementSize::INLINE_COMPOSITE && field.target->fields.is_plain())
-      return true;
+    const auto& elements = field.target->fields;
+    const bool is_plain = elements.is_plain() && !checks_numbers_of(elements);
+    if (size != capnp::ElementSize::INLINE_COMPOSITE && is_plain) return true;
 
     for (const auto element : list.as<capnp::List<capnp::AnyStruct>>())
       if (!check_struct(*field.target, element)) return false;
     return true;
   }
 
-  std::string finding_;
+  numbers allowed_;
+  std::optional<request_fault> finding_;
 };
+
+/// A cache for each thread needs no lock.
+const struct_layout& cached_layout_of(capnp::StructSchema schema) {
+  thread_local layout_cache layouts;
+  return layouts.layout_of(schema);
+}
+
+std::optional<std::string> unknown_part_of(const struct_layout& layout,
+                                           capnp::AnyStruct::Reader value) {
+  layout_checker checker;
+  if (checker.check_struct(layout, value)) return std::nullopt;
+  return checker.take_finding()->part;
+}
+
+std::optional<std::string> dropped_in_struct(const struct_layout& layout,
+                                             capnp::AnyStruct::Reader stored,
+                                             capnp::AnyStruct::Reader written);
+
+/// The elements of a list have no identity, so this counts those with unknown parts. If they have
+/// become fewer, the handler has either removed or rebuilt some. A list from which it has removed
+/// elements is shorter, and the others have kept their size.
+std::optional<std::string> dropped_in_list(const struct_layout& layout,
+                                           capnp::List<capnp::AnyStruct>::Reader stored,
+                                           capnp::List<capnp::AnyStruct>::Reader written) {
+  if (stored.size() == 0 || written.size() == 0) return std::nullopt;
+  const bool is_narrower =
+      written[0].getDataSection().size() < stored[0].getDataSection().size() ||
+      written[0].getPointerSection().size() < stored[0].getPointerSection().size();
+  if (written.size() < stored.size() && !is_narrower) return std::nullopt;
+
+  std::optional<std::string> part;
+  std::ptrdiff_t lost = 0;
+  for (const auto each : stored) {
+    auto unknown = unknown_part_of(layout, each);
+    if (!unknown) continue;
+    part = std::move(unknown);
+    ++lost;
+  }
+  for (const auto each : written)
+    if (unknown_part_of(layout, each)) --lost;
+  return lost > 0 ? part : std::nullopt;
+}
+
+/// Returns the elements of `list` as structs, or none if it has no such elements.
+capnp::List<capnp::AnyStruct>::Reader elements_of(capnp::AnyPointer::Reader list) {
+  if (!list.isList()) return {};
+  const auto elements = list.getAs<capnp::AnyList>();
+  if (elements.getElementSize() == capnp::ElementSize::BIT) return {};
+  return elements.as<capnp::List<capnp::AnyStruct>>();
+}
+
+std::optional<std::string> dropped_in_scope(const field_scope& scope,
+                                            capnp::AnyStruct::Reader stored,
+                                            capnp::AnyStruct::Reader written) {
+  const auto stored_pointers = stored.getPointerSection();
+  const auto written_pointers = written.getPointerSection();
+  for (const auto& each : scope.pointers) {
+    if (each.index >= std::min(stored_pointers.size(), written_pointers.size())) continue;
+    const auto before = stored_pointers[each.index];
+    const auto after = written_pointers[each.index];
+
+    std::optional<std::string> part;
+    if (!each.is_list && before.isStruct() && after.isStruct())
+      part = dropped_in_struct(*each.target, before.getAs<capnp::AnyStruct>(),
+                               after.getAs<capnp::AnyStruct>());
+    else if (each.is_list)
+      part = dropped_in_list(*each.target, elements_of(before), elements_of(after));
+    if (part) return part;
+  }
+
+  // A handler that selects another member of a union means to remove the previous one.
+  for (const auto& each : scope.unions) {
+    const auto member = read_u16(stored, each.offset);
+    if (member >= each.members.size() || member != read_u16(written, each.offset)) continue;
+    if (auto part = dropped_in_scope(each.members[member], stored, written)) return part;
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> dropped_in_struct(const struct_layout& layout,
+                                             capnp::AnyStruct::Reader stored,
+                                             capnp::AnyStruct::Reader written) {
+  layout_checker checker;
+  if (!checker.check_own_fields(layout, stored) &&
+      layout_checker{}.check_own_fields(layout, written))
+    return checker.take_finding()->part;
+  return dropped_in_scope(layout.fields, stored, written);
+}
 
 }  // namespace
 
@@ -323,13 +476,25 @@ std::optional<std::string> find_unknown_field(capnp::StructSchema schema,
 
 std::optional<std::string> find_unknown_field(capnp::StructSchema schema,
                                               capnp::AnyStruct::Reader body) {
-  // A cache for each thread needs no lock.
-  thread_local layout_cache layouts;
-  layout_checker checker;
-  (void)checker.check_struct(layouts.layout_of(schema), body);
-  auto finding = checker.take_finding();
-  if (finding.empty()) return std::nullopt;
-  return finding;
+  return unknown_part_of(cached_layout_of(schema), body);
+}
+
+std::optional<request_fault> find_fault_of_request(capnp::StructSchema schema,
+                                                   capnp::AnyStruct::Reader body) {
+  layout_checker checker{layout_checker::numbers::finite};
+  (void)checker.check_struct(cached_layout_of(schema), body);
+  return checker.take_finding();
+}
+
+std::optional<std::string> find_dropped_field(capnp::StructSchema schema,
+                                              capnp::AnyPointer::Reader stored,
+                                              capnp::AnyPointer::Reader written) {
+  if (!stored.isStruct() || !written.isStruct()) return std::nullopt;
+  const auto& layout = cached_layout_of(schema);
+  const auto before = stored.getAs<capnp::AnyStruct>();
+  // Nearly all stored values have nothing unknown, which one pass shows.
+  if (!unknown_part_of(layout, before)) return std::nullopt;
+  return dropped_in_struct(layout, before, written.getAs<capnp::AnyStruct>());
 }
 
 }  // namespace understudy

@@ -28,4 +28,23 @@ std::optional<std::string> find_unknown_field(capnp::StructSchema schema,
 std::optional<std::string> find_unknown_field(capnp::StructSchema schema,
                                               capnp::AnyStruct::Reader body);
 
+/// What is wrong with a request.
+struct request_fault {
+  enum class kind { unknown_field, non_finite_number };
+  kind what;
+  /// As for find_unknown_field(), or the name of the number's field, such as "Pay.amount".
+  std::string part;
+};
+/// Like find_unknown_field(), for a request that clients may send. Also finds NaN and infinities in
+/// the fields that lack the annotation of understudy/check.capnp.
+std::optional<request_fault> find_fault_of_request(capnp::StructSchema schema,
+                                                   capnp::AnyStruct::Reader body);
+
+/// Describes, like find_unknown_field(), an unknown part of `stored` that is lost because `written`
+/// has a new struct in its place. Removing a whole struct or an element of a list is no such loss.
+/// Either value may be null.
+std::optional<std::string> find_dropped_field(capnp::StructSchema schema,
+                                              capnp::AnyPointer::Reader stored,
+                                              capnp::AnyPointer::Reader written);
+
 }  // namespace understudy

@@ -253,8 +253,8 @@ flow_step* step_runner::join_step() {
   return is_late() ? nullptr : owner();
 }
 
-/// Suppose that a manager clicks "approve" twice. The first click ends the step "approve". The second
-/// must end neither the charge that follows, nor a later step that waits for a director.
+/// Suppose that a manager clicks "approve" twice. The first click ends the step "approve". The
+/// second must end neither the charge that follows, nor a later step that waits for a director.
 void step_runner::check_meant_for(const flow_step& step) {
   const auto refusal = [&](const flow_step& named, const char* cause) {
     return rejected{fmt::format(
@@ -661,8 +661,8 @@ flow_outcome step_runner::outcome() const {
 
 /// The id names the partition in which the flow has started, and not the current one. Flows that
 /// start in the same millisecond in the partitions 0 and 1 have the same `id_`. A restore may move
-/// the first of them into the new partition 1, where the two would collide. The nonce keeps the flows
-/// of two clusters apart.
+/// the first of them into the new partition 1, where the two would collide. The nonce keeps the
+/// flows of two clusters apart.
 std::string step_runner::id_of_send(const step_tag& tag, std::uint64_t type,
                                     std::string_view send_name) const {
   const auto& name = std::ranges::find(steps_, tag.step, &flow_step::number)->name;

@@ -145,7 +145,8 @@ class answer {
   typename Message::Reader request() const { return run_->body.template getAs<Message>(); }
   /// Returns the receiver's reply, also that of a flow that has failed.
   /// @throws rejected with error_message() and error_code() if the message is not done and has no
-  ///   reply. That fails the step that has sent the message, or else makes the answer a dead letter.
+  ///   reply. That fails the step that has sent the message, or else makes the answer a dead
+  ///   letter.
   typename Reply::Reader reply() const {
     if (!done() && run_->answer.reply.isNull()) throw rejected{error_message(), error_code()};
     return run_->answer.reply.template getAs<Reply>();
@@ -224,12 +225,9 @@ class entity : public detail::open_to_all {
 
   /// Returns true if the entity has a state, which edit() creates and erase() deletes.
   bool exists() const { return run_->state.exists(); }
-  /// Returns the state with the changes of this handler, or the default values of `State` if the
-  /// entity does not exist. A Reader from before the first edit() keeps showing the old state. A
-  /// later Reader points into the Builder, so a text, list or struct that it has returned is
-  /// overwritten with zeros when the handler sets or initializes that field. Copy such a text
-  /// first, and change lists with append() and erase_if(). Tests fail a handler that uses an erased
-  /// text.
+  /// Returns the state with the changes that this handler has made so far, or the default values of
+  /// `State` if the entity does not exist. Later changes do not affect the Reader, up to a limit
+  /// (docs/reference/entities.md).
   typename State::Reader read() const { return run_->state.read().template getAs<State>(); }
   /// Returns a Builder for changing the state. Creates the state if the entity does not exist.
   typename State::Builder edit() { return run_->state.edit().template getAs<State>(); }
@@ -408,8 +406,8 @@ class entity : public detail::open_to_all {
 /// exception, the framework retries with exponential backoff until a limit of the send_options is
 /// reached. Throw `retry_after` to ask for a longer delay.
 ///
-/// An effect runs at least once. Two attempts can overlap after a failover, so pass id() to the other
-/// system as an idempotency key.
+/// An effect runs at least once. Two attempts can overlap after a failover, so pass id() to the
+/// other system as an idempotency key.
 ///
 /// A subclass declares `static constexpr bool in_order`. With true, the sends of one entity run one
 /// at a time, in the order of sending: the next begins once the previous one has ended in any way,

@@ -7,9 +7,8 @@
 ///   edit().setTickets(understudy::erase_if(read().getTickets(), is_expired));
 /// @endcode
 ///
-/// Copying by hand is error-prone: `initTickets()` zeroes the old list, so a Reader that was taken
-/// after an earlier edit() silently shows empty elements. These functions finish their copy before
-/// the field changes. They also keep the fields that a newer schema has added to the elements.
+/// Unlike a copy by hand, these functions keep the fields that a newer schema has added to the
+/// elements.
 
 #include "runtime/core/calls/request_budget.hpp"
 

@@ -5,9 +5,8 @@
 /// A handler runs to completion on one replica, which the replication pattern selects. The changes
 /// of one request are replicated atomically.
 ///
-/// Lifetimes: a Reader obtained from a record is valid until the record is modified or the handler
-/// returns. A Builder is valid until the record is erased, reset or cleared, or the handler
-/// returns.
+/// Lifetimes: a Reader obtained from a record keeps its value until the handler returns, or calls
+/// records::close(). A Builder is valid only until the record is erased, reset or cleared.
 ///
 /// Limits: the changes, the reply and the open records of a request are counted while the handler
 /// builds them (docs/reference/limits.md). At a limit, the functions of this header and the setters
@@ -35,6 +34,8 @@
 
 namespace understudy {
 
+class snapshots;
+
 /// The untyped key-value interface below `record<T>` and `records<T>`.
 ///
 /// Each replication pattern implements this interface. A view shows the committed state with the
@@ -43,8 +44,7 @@ class record_view {
  public:
   virtual ~record_view() = default;
   /// Returns the value at `key`, or an empty record_bytes if the key does not exist. The bytes stay
-  /// valid while the caller holds the returned object and `key` is not modified. Writes to other
-  /// keys do not invalidate the bytes.
+  /// valid while the caller holds the returned object, until the end of the request.
   virtual record_bytes get(std::string_view key) = 0;
   /// Stores `value`, a Cap'n Proto stream message, at `key`.
   virtual void put(std::string_view key, std::string value) = 0;
@@ -101,6 +101,8 @@ class record_view {
   virtual std::string_view trace() const { return {}; }
   /// @internal Returns true if the program has sent the request on its own behalf.
   virtual bool is_from_program() const { return false; }
+  /// @internal Returns the setting `drop_unknown_fields` of the service.
+  virtual bool drops_unknown_fields() const { return false; }
 };
 
 /// @internal The base class of each replication pattern's record_view. Holds the request's time,
@@ -249,6 +251,7 @@ class raw_record {
   raw_record(record_view& view, std::string key);
   /// A record cannot be moved or copied.
   raw_record(raw_record&&) = delete;
+  ~raw_record();
 
   /// Returns the key of the record.
   const std::string& key() const { return key_; }
@@ -263,8 +266,8 @@ class raw_record {
   bool exists();
   /// Returns true if the value from read() lies in the store. A request that changes no record may
   /// then let its reply refer to these bytes, with capnp::Orphanage::referenceExternalData().
-  bool is_borrowed() const { return !builder_ && !stored_.is_copy(); }
-  /// Deletes the record. Invalidates all Readers and Builders of the record.
+  bool is_borrowed() const;
+  /// Deletes the record. Invalidates all Builders of the record.
   void erase();
   /// @internal Writes the buffered changes to the view. The framework calls this function after the
   ///   handler returns, and before records are counted or scanned.
@@ -274,31 +277,35 @@ class raw_record {
   void discard();
 
  protected:
-  /// @internal Loads the stored value and returns its reader, or null if the record is not stored.
-  capnp::MessageReader* reader();
-  /// @internal Flushes the record and returns a reader for each concurrent version, newest first.
-  std::vector<capnp::MessageReader*> sibling_readers();
-  /// @internal Discards the record's buffered new value and returns an empty builder for another
-  ///   value. `overwrites` is true if that value will not be derived from the stored value (a blind
-  ///   write). `type` is the schema of the value.
-  capnp::MessageBuilder& new_builder(bool overwrites, capnp::StructSchema type);
-  /// @internal Returns the builder that holds the record's new value until flush(), or null if the
-  ///   record has not been modified.
-  capnp::MessageBuilder* builder() { return builder_ ? &*builder_ : nullptr; }
+  /// @internal Returns the current value, which is a null pointer if the record does not exist.
+  capnp::AnyPointer::Reader current_value();
+  /// @internal Flushes the record and returns each concurrent version, newest first.
+  std::vector<capnp::AnyPointer::Reader> sibling_values();
+  /// @internal Returns the root of the new value, whose schema is `type`. It starts as a copy of
+  ///   the stored value.
+  capnp::AnyPointer::Builder edited_value(capnp::StructSchema type);
+  /// @internal Like edited_value(), but the root is a null pointer, and the write is blind.
+  capnp::AnyPointer::Builder empty_value(capnp::StructSchema type);
 
  private:
+  struct loaded_value;
+
+  /// Returns the stored value, which is a null pointer if there is none. Loads it on first use.
+  capnp::AnyPointer::Reader stored_value();
+  capnp::AnyPointer::Builder start_value(capnp::StructSchema type, bool overwrites);
+  void drop_builder();
+
   record_view& view_;
   memory_charge charge_;
   std::string key_;
-  record_bytes stored_ = std::nullopt;  ///< The bytes that `reader_` points into.
-  std::optional<capnp::FlatArrayMessageReader> reader_;
-  std::optional<small_message_builder> builder_;
+  std::shared_ptr<loaded_value> stored_;  ///< Null until it is loaded.
+  std::unique_ptr<small_message_builder> builder_;
+  std::unique_ptr<snapshots> snapshots_;  ///< Null until a read follows an edit.
+  /// The earlier values, to which the handler may still hold Readers.
+  std::vector<std::shared_ptr<const void>> retired_;
   capnp::StructSchema type_;  ///< The schema of the value in `builder_`.
-  bool loaded_ = false;
   /// True if the new value in `builder_` is not derived from the stored value (a blind write).
   bool overwrites_ = false;
-  std::vector<record_bytes> siblings_;
-  std::vector<std::unique_ptr<capnp::MessageReader>> sibling_readers_;
 };
 
 /// One record whose value is the Cap'n Proto struct `T`. A record that does not exist reads as the
@@ -310,13 +317,8 @@ class record : public raw_record {
   using type = T;
   using raw_record::raw_record;
 
-  /// Returns the current value, including the changes that this request has made. The Reader is
-  /// valid until the record is modified or the handler returns.
-  typename T::Reader read() {
-    if (capnp::MessageBuilder* building = builder()) return building->getRoot<T>().asReader();
-    if (capnp::MessageReader* stored = reader()) return stored->getRoot<T>();
-    return typename T::Reader{};
-  }
+  /// Returns the current value, including the changes that this request has made so far.
+  typename T::Reader read() { return current_value().template getAs<T>(); }
   /// Returns all concurrent versions of the record (Dynamo's siblings), newest first. The first
   /// version is the value of read(). A later write in the same request supersedes the returned
   /// versions and so resolves the conflict.
@@ -325,24 +327,15 @@ class record : public raw_record {
   /// "siblings"`. Otherwise the result has one element, or is empty if the record does not exist.
   std::vector<typename T::Reader> siblings() {
     std::vector<typename T::Reader> result;
-    for (auto* each : sibling_readers()) result.push_back(each->template getRoot<T>());
+    for (const auto each : sibling_values()) result.push_back(each.template getAs<T>());
     return result;
   }
   /// Returns a Builder for modifying the record. The Builder starts with the current value. Creates
   /// the record if the record does not exist.
-  typename T::Builder edit() {
-    if (capnp::MessageBuilder* building = builder()) return building->getRoot<T>();
-    capnp::MessageReader* stored = reader();
-    capnp::MessageBuilder& building = new_builder(false, capnp::Schema::from<T>());
-    if (stored == nullptr) return building.initRoot<T>();
-    building.setRoot(stored->getRoot<T>());
-    return building.getRoot<T>();
-  }
+  typename T::Builder edit() { return edited_value(capnp::Schema::from<T>()).template getAs<T>(); }
   /// Returns a Builder for replacing the record. The Builder starts with the default values of `T`,
   /// and the old value is neither read nor copied.
-  typename T::Builder reset() {
-    return new_builder(true, capnp::Schema::from<T>()).template initRoot<T>();
-  }
+  typename T::Builder reset() { return empty_value(capnp::Schema::from<T>()).template initAs<T>(); }
 };
 
 /// All records of type `T` in one partition, for handlers that access several records.

@@ -199,6 +199,7 @@ class service {
         accessed.keys.push_back(text_of(request));
         return accessed;
       });
+      requests_.back().can_exceed_keys = false;
     }
     return *this;
   }
@@ -273,8 +274,8 @@ class service {
   }
 
   /// Declares which records a request of type `Request` accesses, so that the request can be routed
-  /// to a partition. The handler must not access any other record. If the handler writes a record
-  /// of another partition, the request is rejected and changes nothing.
+  /// to a partition. If the handler accesses any other record, or counts, scans or clears the
+  /// records although it has declared only keys, the request is rejected and changes nothing.
   /// @param keys_of a function `keys_of(Request::Reader)` that returns a key_set.
   /// @throws std::logic_error unless the most recently registered handler is for `Request`.
   template <class Request, class KeysOf>
@@ -284,6 +285,7 @@ class service {
     requests_.back().keys_of = [keys_of](capnp::AnyPointer::Reader request) {
       return keys_of(request.getAs<Request>());
     };
+    requests_.back().can_exceed_keys = true;
     return *this;
   }
   /// Marks destructive requests of type `Request`, for which the node writes an audit line if they
@@ -390,6 +392,8 @@ class service {
     /// Like `label`, for the functions `keys_of`, `class_of` and `audited_action`. Null for a
     /// request type of the framework.
     const char* keys_label = nullptr;
+    /// True if the handler could access more than `keys_of` declares, so that the node must check.
+    bool can_exceed_keys = false;
   };
   /// A task that was registered with service::every().
   struct periodic_task {

@@ -83,8 +83,9 @@ class steps : public entity<State> {
     constexpr step formerly(const char* first_name) const {
       return {name, run, undo, is_final, first_name, time_limit};
     }
-    /// Fails the step with the code "time_limit" if it has not ended `limit` after its start. Unlike
-    /// a timer, the limit does not keep the step from succeeding earlier. The undo has no limit.
+    /// Fails the step with the code "time_limit" if it has not ended `limit` after its start.
+    /// Unlike a timer, the limit does not keep the step from succeeding earlier. The undo has no
+    /// limit.
     constexpr step within(std::chrono::duration<double, std::milli> limit) const {
       return {name, run, undo, is_final, stored_name, limit};
     }

@@ -76,14 +76,17 @@ struct row {
 };
 
 /// The result of a range read: a vector of rows in the order of reading. A page ends early once its
-/// rows have 4 MiB, or sooner if a stream needs smaller events, so use has_more() and not the size
-/// to detect the end.
+/// rows have 4 MiB, or sooner if a stream needs smaller events. The handler then fails, unless it
+/// calls has_more() or cursor().
 template <class Row>
 class row_page {
  public:
   /// @internal Gives the rows of `page` their type.
   explicit row_page(detail::raw_page page)
-      : cursor_(std::move(page.cursor)), has_more_(page.has_more), has_gap_(page.has_gap) {
+      : cursor_(std::move(page.cursor)),
+        has_more_(page.has_more),
+        has_gap_(page.has_gap),
+        is_unnoticed_(page.is_unnoticed) {
     for (auto& [key, value] : page.rows)
       rows_.push_back({std::move(key), value.template getAs<Row>()});
   }
@@ -99,9 +102,15 @@ class row_page {
   /// Returns the row at `index`. Throws std::out_of_range if there is none.
   row<Row> operator[](unsigned index) const { return rows_.at(index); }
   /// Returns the position of the last row, or the position at which an empty page has started.
-  std::string cursor() const { return cursor_; }
+  std::string cursor() const {
+    notice_end();
+    return cursor_;
+  }
   /// Returns true if the range has further rows.
-  bool has_more() const { return has_more_; }
+  bool has_more() const {
+    notice_end();
+    return has_more_;
+  }
   /// For table_reader::after(): returns true if the given cursor lies before the start of the
   /// table, so that the reader may have missed deleted rows. A table that has been empty keeps no
   /// record of its former rows, so all their cursors have a gap. An empty cursor never has a gap.
@@ -115,10 +124,15 @@ class row_page {
   }
 
  private:
+  void notice_end() const {
+    if (is_unnoticed_ != nullptr) *is_unnoticed_ = false;
+  }
+
   std::vector<row<Row>> rows_;
   std::string cursor_;
   bool has_more_;
   bool has_gap_;
+  bool* is_unnoticed_;
 };
 
 /// Reads one table, including the changes that the running handler has made. See entity::rows().
@@ -134,7 +148,7 @@ class table_reader {
   /// Returns the number of rows, in constant time.
   std::uint64_t size() const { return access_->size(); }
   /// Returns true if the row `key` exists.
-  bool contains(text_view key) const { return access_->find(key).has_value(); }
+  bool contains(text_view key) const { return access_->contains(key); }
   /// Returns the row `key`, or the default values of `Row` if there is no such row.
   typename Row::Reader read(text_view key) const {
     return access_->find(key).value_or(capnp::AnyPointer::Reader{}).template getAs<Row>();

@@ -1,4 +1,4 @@
-// Tests that execute() rejects every kind of write to a record of another partition, stops a
+// Tests that execute() rejects every access to an undeclared or a foreign record, stops a
 // handler at its limits, and tells bugs in handlers from rejections and from malformed requests.
 #include "messages/text.hpp"
 #include "runtime/service/execute.hpp"
@@ -26,7 +26,7 @@ class PartitionGuard : public testing::Test {
  protected:
   PartitionGuard() { view.shown_partition = {3, 8}; }
 
-  /// Executes a request that declares the key "a" and runs `handler`. Returns the rejection text,
+  /// Executes a request that declares `declared` and runs `handler`. Returns the rejection text,
   /// or an empty string.
   std::string error_of(std::function<void(accounts&)> handler) {
     auto target = base;
@@ -34,7 +34,7 @@ class PartitionGuard : public testing::Test {
         [handler](accounts& all, ledger::Deposit::Reader, ledger::Balance::Builder) {
           handler(all);
         });
-    target.declare_keys<ledger::Deposit>([](auto) { return key_set{.keys = {"a"}}; });
+    target.declare_keys<ledger::Deposit>([this](auto) { return declared; });
     return send<ledger::Deposit>(target, [](auto) {});
   }
   std::string import_error(const std::string& stored_key) {
@@ -55,16 +55,37 @@ class PartitionGuard : public testing::Test {
   }
 
   service base{"bank"};
+  key_set declared{.partition = 3};
   map_view view;
   manual_node host;
   request_limits limits{100'000};
   message::Reason reason{};  ///< The reason of the latest rejection.
 };
 
-TEST_F(PartitionGuard, NamesTheDeclaredAndTheForeignKey) {
-  EXPECT_EQ(error_of([](accounts& all) { all["visitors"].edit(); }),
-            "Deposit of bank for the key \"a\" cannot write outside its partition: the key "
+TEST_F(PartitionGuard, NamesTheForeignKey) {
+  EXPECT_EQ(error_of([](accounts& all) { all["visitors"].reset(); }),
+            "Deposit of bank cannot write outside its partition: the key "
             "\"visitors\" belongs to partition 2, not to partition 3");
+}
+
+TEST_F(PartitionGuard, RejectsEachAccessBeyondTheDeclaredKeysWithAnyNumberOfPartitions) {
+  const std::function<void(accounts&)> accesses[] = {
+      [](accounts& all) { (void)all["visitors"].read(); },
+      [](accounts& all) { (void)all["visitors"].siblings(); },
+      [](accounts& all) { (void)all.revision("visitors"); },
+      [](accounts& all) { all["visitors"].reset(); },
+      [](accounts& all) { all["visitors"].erase(); },
+      [](accounts& all) { (void)all.size(); },
+      [](accounts& all) { (void)all.empty(); },
+      [](accounts& all) { (void)all.scan(0, [](auto, auto) {}); },
+      [](accounts& all) { all.clear(); }};
+  declared = {.keys = {"z", "a"}};
+  for (const auto partition : {partition_id{0, 1}, partition_id{3, 8}}) {
+    view.shown_partition = partition;
+    EXPECT_EQ(error_of([](accounts& all) { all["a"].edit(); }), "");
+    for (const auto& each : accesses)
+      EXPECT_THAT(error_of(each), testing::HasSubstr("declare_keys()"));
+  }
 }
 
 TEST_F(PartitionGuard, RejectsEveryKindOfWrite) {
@@ -73,9 +94,12 @@ TEST_F(PartitionGuard, RejectsEveryKindOfWrite) {
   EXPECT_NE(error_of([](accounts& all) { all.put("visitors", 8, [](auto) {}); }), "");
 }
 
-TEST_F(PartitionGuard, PermitsOwnWritesAndAllReads) {
+TEST_F(PartitionGuard, PermitsAForeignReadOnlyIfTheOtherPartitionsRunTheRequestToo) {
+  const auto look = [](accounts& all) { EXPECT_FALSE(all["visitors"].exists()); };
   EXPECT_EQ(error_of([](accounts& all) { all["a"].edit(); }), "");
-  EXPECT_EQ(error_of([](accounts& all) { EXPECT_FALSE(all["visitors"].exists()); }), "");
+  EXPECT_THAT(error_of(look), testing::HasSubstr("cannot read outside its partition"));
+  declared = all_partitions<ledger::Balance>([](const auto&, auto) {});
+  EXPECT_EQ(error_of(look), "");
 }
 
 TEST_F(PartitionGuard, PermitsErasingAMisplacedRecord) {

@@ -211,7 +211,12 @@ void step_runner::start() {
   is_interrupted_ = false;
 }
 
-std::string step_runner::current() const {
+std::string step_runner::current() {
+  has_asked_for_step_ = true;
+  return running_step();
+}
+
+std::string step_runner::running_step() const {
   // No step is running while its function is only due.
   if (phase_ != phase::RUNNING || steps_.empty() || due_ != function::NONE) return {};
   return shown_step_name(entity_, steps_.back().name);
@@ -221,7 +226,7 @@ void step_runner::require(std::string_view name) {
   const auto refusal = [&] {
     return rejected{"this " + entity_.name + " is not at the step \"" + std::string{name} + '"'};
   };
-  if (current() != name) throw refusal();
+  if (running_step() != name) throw refusal();
   if (name.empty()) return;
 
   // The running code joins the step, unless next() has already asked the step to end.
@@ -236,7 +241,7 @@ void step_runner::refuse(const std::string& text) const {
 }
 
 flow_step* step_runner::join_step() {
-  if (binding_ == binding::outside && !current().empty()) {
+  if (binding_ == binding::outside && !running_step().empty()) {
     // An answer or a timer from outside the steps could arrive at any step, and end the wrong one.
     if (cause_ != cause::request)
       throw std::logic_error{entity_.name +
@@ -266,7 +271,8 @@ void step_runner::check_meant_for(const flow_step& step) {
   const auto ended = std::ranges::find(steps_, type, &flow_step::ended_by);
   if (type != 0 && ended != steps_.end())
     throw refusal(*ended, "has already been ended by such a request");
-  if (!step.is_waiting && work_.awaits_answer(step.number, step.cancelled_through))
+  if (has_asked_for_step_ || step.is_waiting) return;
+  if (work_.awaits_answer(step.number, step.cancelled_through))
     throw refusal(step, "waits for an answer, and not for a request");
 }
 

@@ -49,19 +49,14 @@ struct waiting_list : us::entity<Cart> {
 
 struct delivery : us::steps<delivery, Delivery> {
   using requests = us::list<Put, Confirm>;
-  using messages = us::list<us::answer<Put>, Overdue>;
+  using messages = us::list<Overdue>;
   static auto plan() {
-    return std::array{step{"fill", &delivery::fill}, step{"confirm", &delivery::confirm}};
+    return std::array{step{"fill", &delivery::fill}.within(10min),
+                      step{"confirm", &delivery::confirm}};
   }
   void on(Put::Reader) { start_steps(); }
 
-  void fill() {
-    send<Put>(us::ref<cart>{key()}).setSku("tea");
-    timer<Overdue>(10min);
-  }
-  void on(us::answer<Put> put) {
-    if (put.done()) next();
-  }
+  void fill() { send<Put>(us::ref<cart>{key()}).setSku("tea"); }
   void on(Overdue::Reader) { fail("too late"); }
 
   void confirm() {

@@ -48,16 +48,19 @@ constexpr command command_table[] = {
     {"mset", -3, run::mset, write_denyoom, 1, -1, 2, "1.0.1", "Writes several values"},
     {"msetnx", -3, run::msetnx, write_denyoom | command::picks_winner, 1, -1, 2,
      "1.0.1", "Writes several values if all keys are absent"},
-    {"append", 3, run::append, write_denyoom_fast, 1, 1, 1, "2.0.0", "Adds to the end of a value"},
+    {"append", 3, run::append, write_denyoom_fast | command::rewrites_value, 1, 1, 1,
+     "2.0.0", "Adds to the end of a value"},
     {"strlen", 2, run::strlen, read_fast, 1, 1, 1, "2.2.0", "Returns the length of a value"},
     {"getrange", 4, run::getrange, command::readonly, 1, 1, 1, "2.4.0", "Reads part of a value"},
     {"substr", 4, run::getrange, command::readonly, 1, 1, 1, "1.0.0", "Reads part of a value"},
-    {"setrange", 4, run::setrange, write_denyoom, 1, 1, 1, "2.2.0", "Writes part of a value"},
+    {"setrange", 4, run::setrange, write_denyoom | command::rewrites_value, 1, 1, 1,
+     "2.2.0", "Writes part of a value"},
     {"incr", 2, run::incr, write_denyoom_fast, 1, 1, 1, "1.0.0", "Adds one"},
     {"decr", 2, run::decr, write_denyoom_fast, 1, 1, 1, "1.0.0", "Subtracts one"},
     {"incrby", 3, run::incrby, write_denyoom_fast, 1, 1, 1, "1.0.0", "Adds an integer"},
     {"decrby", 3, run::decrby, write_denyoom_fast, 1, 1, 1, "1.0.0", "Subtracts an integer"},
-    {"incrbyfloat", 3, run::incrbyfloat, write_denyoom_fast, 1, 1, 1, "2.6.0", "Adds a number"},
+    {"incrbyfloat", 3, run::incrbyfloat, write_denyoom_fast | command::rewrites_value, 1, 1, 1,
+     "2.6.0", "Adds a number"},
     {"del", -2, run::del, command::write, 1, -1, 1, "1.0.0", "Deletes keys"},
     {"unlink", -2, run::del, write_fast, 1, -1, 1, "4.0.0", "Deletes keys"},
     {"exists", -2, run::exists, read_fast, 1, -1, 1, "1.0.0", "Counts the given keys that exist"},
@@ -65,7 +68,8 @@ constexpr command command_table[] = {
     {"type", 2, run::type, read_fast, 1, 1, 1, "1.0.0", "Returns the type of a value"},
     {"copy", -3, run::copy, write_denyoom, 1, 2, 1,
      "6.2.0", "Copies a value to another key", {.picks_winner_without = "REPLACE"}},
-    {"rename", 3, run::rename, command::write, 1, 2, 1, "1.0.0", "Renames a key"},
+    {"rename", 3, run::rename, command::write | command::picks_winner, 1, 2, 1,
+     "1.0.0", "Renames a key"},
     {"renamenx", 3, run::renamenx, write_fast | command::picks_winner, 1, 2, 1,
      "1.0.0", "Renames a key if the new key is absent"},
     {"expire", -3, run::expire, write_fast, 1, 1, 1,
@@ -155,10 +159,11 @@ std::string_view find_option(argument_list args, std::span<const std::string_vie
 }
 
 /// Returns the name of the command, with the deciding option if any, if it picks one winner among
-/// concurrent clients (command::picks_winner). Otherwise returns an empty string.
+/// concurrent clients (command::picks_winner), or rewrites a value. Otherwise returns an empty
+/// string.
 std::string condition_of(const command& spec, argument_list args) {
   const auto quoted_name = [&spec] { return "'" + std::string{spec.name} + "'"; };
-  if (spec.has(command::picks_winner)) return quoted_name();
+  if (spec.has(command::picks_winner) || spec.has(command::rewrites_value)) return quoted_name();
 
   const auto& required = spec.extras.picks_winner_without;
   if (!required.empty() && find_option(args, {&required, 1}).empty())
@@ -175,7 +180,8 @@ std::string condition_of(const command& spec, argument_list args) {
 void refuse_condition(const std::string& condition, Reply::Builder reply) {
   reply.setError(("ERR " + condition +
                   " needs replication = \"leader-follower\": with several writers, two clients can "
-                  "both win. To accept that, set allow_two_winners = true in the table [kv]")
+                  "both win, and one's change is then lost. To accept that, set allow_two_winners "
+                  "= true in the table [kv]")
                      .c_str());
 }
 

@@ -58,6 +58,8 @@ struct command {
   /// - `picks_winner`: the command picks one winner among concurrent clients, because it writes
   ///   only under a condition, or hands the old value to one client. With several writers, each
   ///   node could pick its own winner, so the service refuses the command.
+  /// - `rewrites_value`: the command stores a value that it derives from the old one. With several
+  ///   writers, one of two concurrent changes would be lost, so the service refuses the command.
   /// - `returns_value`: the command is a write whose reply holds a value, and so may be large.
   /// - `destructive`: the command deletes all keys, and therefore gets an audit line.
   /// - `before_login`: a client may send the command before it has logged in.
@@ -75,6 +77,7 @@ struct command {
     destructive = 512,
     before_login = 1024,
     before_view = 2048,
+    rewrites_value = 4096,
   };
 
   std::string_view name;  ///< The command name, in lower case.
@@ -114,7 +117,8 @@ std::string unknown_command_text(std::span<const std::string_view> arguments);
 
 /// Returns the service "kv", which executes Command and Transaction requests on Value records and
 /// returns a Reply. While `refuses_conditions()` returns true, the service refuses the commands
-/// that pick one winner among concurrent clients, such as SET NX and WATCH.
+/// that pick one winner among concurrent clients, such as SET NX and WATCH, and those that
+/// would lose a concurrent change, such as APPEND.
 understudy::service make_service_with(std::function<bool()> refuses_conditions);
 /// Returns the service "kv" with all commands.
 understudy::service make_service();

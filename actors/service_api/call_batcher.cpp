@@ -198,7 +198,9 @@ request_source source_of(const call_target& target, capnp::MessageBuilder& body,
           .flow = static_cast<std::uint32_t>(counted_type_of(target) ^ holder.end_user),
           .subflow = static_cast<std::uint16_t>(subflow),
           .caller = caller,
-          .sender = access.sender()};
+          .sender = access.sender(),
+          // A lost call without a caller was the program's own, or has already passed allow().
+          .is_from_program = access.is_replay() && access.caller().is_anonymous()};
 }
 
 /// Returns the response for a request whose outcome never arrives.

@@ -51,15 +51,20 @@ http_access::client_kind http_access::kind_of(const node_context& node,
 /// Without users, nobody has the permission, so it goes to the operators, who could give it to
 /// themselves. The port `http` has no operators.
 bool http_access::may_impersonate(const user_table* table, const user& client) const {
+  // An operator could take the secret of any user, so a replay gives it no further right.
+  if (is_replay_) return port_ == http_port::admin && client.role == user_role::operate;
   if (client.may_impersonate) return true;
   const bool has_no_users = table == nullptr || (table->users().empty() && !table->is_pending());
   return has_no_users && port_ == http_port::admin && client.role == user_role::operate;
 }
 
 /// A handler sees only a name. Whoever registered as ann would get the data of the operator ann.
+bool http_access::is_reserved(const user_table* table, const principal& end_user) const {
+  return !is_replay_ && table != nullptr && table->users().contains(end_user.name);
+}
+
 std::optional<http_response> http_access::act_for(principal end_user) {
-  const auto table = node_->access.users->current();
-  if (table && table->users().contains(end_user.name))
+  if (is_reserved(node_->access.users->current().get(), end_user))
     return http_failure(403, "rejected", "forbidden", std::string{reserved_name_text},
                         "reserved_name");
   caller_ = std::move(end_user);
@@ -77,6 +82,11 @@ std::optional<http_response> http_access::identify_caller(const http_request& re
   const auto name = request.headers.find(caller_header);
   const auto groups = request.headers.find(groups_header);
   const auto absent = request.headers.end();
+
+  // A replay may name any caller, because the journal may hold the write of any user.
+  is_replay_ = name != absent && request.headers.contains(replay_header);
+  if (is_replay_ && !may_impersonate(/*table=*/nullptr, *rights()))
+    return refuse("the role operate, because the request replays a lost write");
 
   // Without these headers, the user is the caller. An empty name stands for a visitor, which a
   // client without a login is anyway.
@@ -127,8 +137,7 @@ std::shared_ptr<const user> http_access::rights_of_user() const {
   const auto table = node_->access.users->current();
 
   // A user may have got the end user's name since act_for().
-  if (is_impersonating_ && table && table->users().contains(caller_.name))
-    return std::make_shared<user>();
+  if (is_impersonating_ && is_reserved(table.get(), caller_)) return std::make_shared<user>();
   if (kind_ == client_kind::vouched) return program;
   if (!table) return unrestricted;
 

@@ -32,6 +32,8 @@ class http_access {
   const principal& caller() const { return caller_; }
   /// Returns true if the request names an end user.
   bool is_impersonating() const { return is_impersonating_; }
+  /// Returns true if an operator repeats a lost write for caller(), who may also be a user.
+  bool is_replay() const { return is_replay_; }
 
   /// Returns true if the program is responsible for the client's login: the client is an end user
   /// or a visitor of app::authenticate or of serve().
@@ -90,6 +92,8 @@ class http_access {
   std::shared_ptr<const user> rights_of_user() const;
   /// Returns true if `client` may name an end user. `table` may be null.
   bool may_impersonate(const user_table* table, const user& client) const;
+  /// Returns true if a user has the name of `end_user`, and so forbids it. `table` may be null.
+  bool is_reserved(const user_table* table, const principal& end_user) const;
   /// Makes `end_user` the caller. Returns the refusal if a user has that name.
   std::optional<http_response> act_for(principal end_user);
 
@@ -103,6 +107,7 @@ class http_access {
   bool is_public_;
   principal caller_;
   bool is_impersonating_ = false;
+  bool is_replay_ = false;
 };
 
 }  // namespace understudy

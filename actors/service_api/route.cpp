@@ -207,6 +207,7 @@ std::optional<http_response> admit(const route& row, routed_request& call) {
   if (auto refusal = check_role_of_route(row, call)) return refusal;
 
   // The audit starts before the input is checked, so that it also records invalid attempts.
+  if (access.is_replay()) access.audit("replay of " + encode_target(request), call.reply);
   if (row.role == user_role::operate && !row.has(route::own_audit)) {
     const auto body = escape_key(summarize_body(request.body));
     access.audit(request.method + " " + encode_target(request) + (body.empty() ? "" : " ") + body,

@@ -14,6 +14,8 @@ namespace understudy {
 
 inline constexpr const char* caller_header = "Understudy-Caller";
 inline constexpr const char* groups_header = "Understudy-Groups";  ///< Separated by commas.
+/// Marks an operator's replay of a lost write. The two headers above then name its first caller.
+inline constexpr const char* replay_header = "Understudy-Replay";
 
 /// Makes `request` a request on behalf of `caller`. Fails with `invalid_input` if `caller` is
 /// invalid.

@@ -5,6 +5,7 @@
 #include "runtime/core/config/patterns.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/transport/entity_path.hpp"
+#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 
@@ -63,9 +64,12 @@ lost_request decode_entity_call(const service& owner, message::Invoke::Reader ca
   if (handler == nullptr) return {fmt::format("@{:#x}", call.getType())};
   lost_request decoded{handler->name(),
                        to_json(call.getBody().getAs<capnp::DynamicStruct>(handler->request))};
-  if (handler->is_public)
-    decoded.replay = make_entity_request(owner.name(), name, std::string{text_of(call.getKey())},
-                                         decoded.name, decoded.json);
+  if (!handler->is_public) return decoded;
+  auto replay = make_entity_request(owner.name(), name, std::string{text_of(call.getKey())},
+                                    decoded.name, decoded.json);
+  replay.headers[replay_header] = "true";
+  if (name_caller(replay, entities::read_caller(call.getCaller())))
+    decoded.replay = std::move(replay);
   return decoded;
 }
 

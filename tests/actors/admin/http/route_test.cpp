@@ -226,6 +226,20 @@ TEST_P(RoutesWithHook, KeepTheCredentialsOfUsersFromTheHook) {
   EXPECT_EQ(hook_calls, 0);
 }
 
+TEST_P(RoutesWithHook, LetOnlyAnOperatorReplayTheWriteOfAUser) {
+  if (!has_users()) return;
+  const auto replay_with = [&](const std::string& token) {
+    return result_of(rows.front(),
+                     {bearer(token), {caller_header, "shop"}, {replay_header, "true"}});
+  };
+  EXPECT_EQ(replay_with(secret), "403") << "`http` has no operators";
+  EXPECT_EQ(replay_with("eve"), "403");
+  server_address.port = server->port();
+  EXPECT_EQ(replay_with(secret), "ann/shop");
+  EXPECT_EQ(replay_with(secret + "2"), "403");
+  EXPECT_EQ(result_of(rows.front(), {bearer(secret), {caller_header, "shop"}}), "403");
+}
+
 TEST_P(RoutesWithHook, RefuseARetiredSecretIfThereAreUsers) {
   EXPECT_EQ(result_of(rows.front(), {bearer(generate_secret())}), has_users() ? "401" : "/");
 }

@@ -25,6 +25,7 @@ struct ClusterNode {
   frontends @16 :List(Frontend);
   directoryId @17 :UInt64;
   fileHash @18 :UInt64;
+  keepsWrites @19 :Bool;
 
   struct Frontend {
     key @0 :Text;
@@ -204,6 +205,7 @@ struct ClusterCommand {
     nameDirectory @17 :UInt64;  # The id of the sender's data directory.
     deleteService @18 :Text;  # The name of a service that no node runs.
   }
+  awaitedServices @19 :List(Text);  # With `remove`: the services whose writes the node must first pass on.
 
   struct AddSchemas {
     catalog @0 :Data;        # The sender's program, as encoded by encode_catalog().

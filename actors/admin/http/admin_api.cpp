@@ -130,6 +130,7 @@ admin_api::admin_api(node_ptr node, std::vector<service> services,
                      std::vector<service_config> service_configs, status_extension extension,
                      const std::vector<service>& each_node_actors)
     : node_(std::move(node)),
+      awaited_by_removal_(services_with_lone_writes(service_configs)),
       services_(node_, concatenate(services, each_node_actors), std::move(service_configs)),
       extension_(std::move(extension)) {
   for (const auto& each : services)
@@ -184,6 +185,7 @@ std::vector<route> admin_api::cluster_routes() const {
     replace_settings(call, /*only_checks=*/true);
   };
   const auto lead = std::bind_front(&admin_api::transfer_leaders, this);
+  const auto remove = std::bind_front(remove_node, awaited_by_removal_);
   // clang-format off
   return {
       {"POST", "/api/v1/init", operate, create_cluster,
@@ -201,7 +203,7 @@ std::vector<route> admin_api::cluster_routes() const {
       {"POST", "/api/v1/tokens/{id}/revoke", operate, revoke_join_token},
       {"POST", "/api/v1/nodes/{name}/drain", operate, drain_node},
       {"POST", "/api/v1/nodes/{name}/undrain", operate, undrain_node},
-      {"POST", "/api/v1/nodes/{name}/remove", operate, remove_node},
+      {"POST", "/api/v1/nodes/{name}/remove", operate, remove, {boolean_parameter("lose_writes")}},
       {"POST", "/api/v1/nodes/{name}/revoke", operate, revoke_node_keys},
       {"POST", "/api/v1/nodes/pause", operate, pause_moves},
       {"POST", "/api/v1/nodes/resume", operate, resume_moves},

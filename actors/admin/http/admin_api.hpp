@@ -75,6 +75,7 @@ class admin_api {
                           const std::string& cause_of_silence = {}) const;
 
   node_ptr node_;
+  std::vector<std::string> awaited_by_removal_;  ///< See remove_node().
   service_api services_;
   std::vector<reported_service> reported_;
   status_extension extension_;

@@ -191,10 +191,22 @@ void undrain_node(const routed_request& call) {
   respond_with_command(call, fill, /*awaits_nodes=*/false);
 }
 
-void remove_node(const routed_request& call) {
+std::vector<std::string> services_with_lone_writes(const std::vector<service_config>& services) {
+  std::vector<std::string> names;
+  for (const auto& each : services)
+    if (has_several_writers(each.replication) && each.acknowledge == acknowledgement::async)
+      names.push_back(each.name);
+  return names;
+}
+
+void remove_node(const std::vector<std::string>& awaited, const routed_request& call) {
   // With TLS, the removal revokes the node's keys. A node refuses them only once it has the view.
   const bool revokes_keys = call.node->access.uses_tls();
-  const auto fill = [&](auto command) { command.setRemove(call.names[0]); };
+  const auto fill = [&](auto command) {
+    command.setRemove(call.names[0]);
+    if (!call.is_true("lose_writes"))
+      write_names(awaited, command.initAwaitedServices(static_cast<unsigned>(awaited.size())));
+  };
   respond_with_command(call, fill, /*awaits_nodes=*/revokes_keys);
 }
 

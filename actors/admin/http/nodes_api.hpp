@@ -2,6 +2,8 @@
 /// The HTTP routes that change the nodes of the cluster, and the route from which commands learn
 /// the cluster view. GET /api/v1/nodes belongs to the dashboard, which collects the nodes' reports.
 
+#include <understudy/config.hpp>
+
 #include "actors/service_api/route.hpp"
 #include "runtime/node/controller_client.hpp"
 
@@ -31,10 +33,14 @@ void respond_with_command(const routed_request& call,
 /// Carries out `init`. Responds with a message::NodeCommandReply, or with 409 and the obstacle.
 void create_cluster(const routed_request& call);
 
+/// Returns the services with several writers of which a single node acknowledges a write.
+std::vector<std::string> services_with_lone_writes(const std::vector<service_config>& services);
+
 // These handlers respond like respond_with_command().
 void drain_node(const routed_request& call);
 void undrain_node(const routed_request& call);
-void remove_node(const routed_request& call);
+/// Waits for the node's writes to the services `awaited`, unless `call` has `lose_writes`.
+void remove_node(const std::vector<std::string>& awaited, const routed_request& call);
 void revoke_node_keys(const routed_request& call);
 void pause_moves(const routed_request& call);
 void resume_moves(const routed_request& call);

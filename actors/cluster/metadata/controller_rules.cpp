@@ -141,7 +141,8 @@ result<command_reply> apply_command(cluster_metadata& state,
     case kind::UNDRAIN:
       return reply_to(change_membership(command.getUndrain(), node_membership::active));
     case kind::REMOVE:
-      return reply_to(change_membership(command.getRemove(), node_membership::leaving));
+      return reply_to(start_removal(state.view, command.getRemove(),
+                                    read_names(command.getAwaitedServices()), context));
     case kind::ADD_TOKEN: return reply_to(add_token(state, command.getAddToken(), context));
     case kind::REVOKE_TOKEN: return reply_to(revoke_token(state.view, command.getRevokeToken()));
     case kind::REVOKE_NODE:

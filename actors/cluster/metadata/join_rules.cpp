@@ -344,6 +344,7 @@ status update_node(cluster_metadata& state, message::ClusterNode::Reader node,
   next.joined_at = known->joined_at;
   next.directory_id = known->directory_id;
   next.file_hash = known->file_hash;
+  next.keeps_writes = known->keeps_writes;
   next.certified_hosts = known->certified_hosts;
   if (next.is_witness) next.host.clear();
   // The sender's current key is the last one. Its earlier keys stay valid until its removal.

@@ -158,6 +158,7 @@ class node_announcer final : public node_actor {
     own.joined_at = known.joined_at;
     own.directory_id = known.directory_id;
     own.file_hash = known.file_hash;
+    own.keeps_writes = known.keeps_writes;
     if (own.is_witness) own.host.clear();
     // The next start recognizes by the entry that the file opens a port (node_start.cpp).
     if (node().access.settings->is_restricted_by_file()) {

@@ -19,6 +19,8 @@
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <functional>
 
@@ -185,6 +187,30 @@ status set_membership(cluster_view& view, const std::string& name, node_membersh
   return done{};
 }
 
+status start_removal(cluster_view& view, const std::string& name,
+                     const std::vector<std::string>& awaited, const command_context& context) {
+  if (const auto started = set_membership(view, name, node_membership::leaving, context); !started)
+    return started;
+  const auto node = std::ranges::find(view.nodes, name, &peer::name);
+  if (node == view.nodes.end()) return done{};
+
+  // A node that is reachable now may still fail before it has passed on its writes.
+  const auto service = std::ranges::find_if(awaited, [&](const std::string& each) {
+    const auto group = view.placements.find(each);
+    return group != view.placements.end() && !view.is_dropped(each) &&
+           std::ranges::any_of(group->second.partitions,
+                               [&](const assignment& row) { return depends_on(row, node->id); });
+  });
+  node->keeps_writes = service != awaited.end();
+  if (!node->keeps_writes || !context.absent.contains(node->id)) return done{};
+  return failure{
+      errc::invalid_config,
+      fmt::format("cannot remove node {0}: it is unreachable, and may have acknowledged writes to "
+                  "\"{1}\" that no other node has (acknowledge = \"async\"); start or reconnect "
+                  "{0}, or give these writes up with: nodes remove {0} --lose-writes",
+                  name, *service)};
+}
+
 status set_replication_factor(const cluster_view& view, const std::string& name,
                               cluster_view::placement& group, std::uint32_t replicas) {
   const auto count = count_failure_domains(active_nodes_without(view, {}));
@@ -258,14 +284,14 @@ status name_directory(cluster_view& view, node_id node, std::uint64_t id) {
 
 void remove_departed_nodes(cluster_view& view, const absences& absent, const cluster_room& room) {
   // A leaving node that stays unreachable cannot hand over its multi-writer entries. Stop waiting
-  // for it, or it could never leave.
+  // for it, or it could never leave, unless the operator wants to keep its writes.
   const auto absence_ms_max =
       std::min<std::uint64_t>(hand_over_absence_ms_max, view.rebuild_after_ms);
   abandon_hand_overs(view, [&](node_id id) {
     const auto* node = view.find(id);
     if (node == nullptr) return true;
     const bool is_long_absent = absent.contains(id) && absent.at(id) >= absence_ms_max;
-    return node->membership == node_membership::leaving && is_long_absent;
+    return node->membership == node_membership::leaving && is_long_absent && !node->keeps_writes;
   });
 
   // A leaving node goes once no assignment mentions it, and its clients have had time to move on.

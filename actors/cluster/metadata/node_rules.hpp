@@ -20,6 +20,11 @@ struct missing_successor {
 status set_membership(cluster_view& view, const std::string& name, node_membership next,
                       const command_context& context);
 
+/// Makes the node `name` leave, once it has passed on its writes to the services `awaited`. Rejects
+/// the removal of an unreachable node that may still have such writes.
+status start_removal(cluster_view& view, const std::string& name,
+                     const std::vector<std::string>& awaited, const command_context& context);
+
 /// Returns why the active nodes could not take over from a node that is drained or removed, or
 /// nullopt if they can.
 std::optional<missing_successor> successor_problem(const cluster_view& view);
@@ -49,8 +54,9 @@ status update_missing_groups(cluster_view& view, node_id node,
 status name_directory(cluster_view& view, node_id node, std::uint64_t id);
 
 /// Removes each leaving node on which no partition depends any more, and which has no clients.
-/// An unreachable leaving node no longer has to hand over its multi-writer entries. Dropped groups
-/// do not count, so their assignments may name nodes that the view lacks.
+/// An unreachable leaving node no longer has to hand over its multi-writer entries, unless it has
+/// `keeps_writes`. Dropped groups do not count, so their assignments may name nodes that the view
+/// lacks.
 void remove_departed_nodes(cluster_view& view, const absences& absent,
                            const cluster_room& room = {});
 

@@ -68,6 +68,8 @@ struct peer {
   std::uint64_t directory_id = 0;
   /// The last file that the node has applied or founded the cluster with (hash_settings()), or 0.
   std::uint64_t file_hash = 0;
+  /// True if the node's removal waits, however long, until the node has passed on its writes.
+  bool keeps_writes = false;
 
   friend bool operator==(const peer&, const peer&) = default;
 };

@@ -158,6 +158,7 @@ void write_node(const peer& node, unsigned priority, message::ClusterNode::Build
   to.setJoinedAt(node.joined_at);
   to.setDirectoryId(node.directory_id);
   to.setFileHash(node.file_hash);
+  to.setKeepsWrites(node.keeps_writes);
   auto frontends = to.initFrontends(static_cast<unsigned>(node.frontends.size()));
   for (unsigned i = 0; const auto& [key, address] : node.frontends) {
     auto entry = frontends[i++];
@@ -188,7 +189,8 @@ peer read_node(message::ClusterNode::Reader from) {
           .joined_at = from.getJoinedAt(),
           .frontends = std::move(frontends),
           .directory_id = from.getDirectoryId(),
-          .file_hash = from.getFileHash()};
+          .file_hash = from.getFileHash(),
+          .keeps_writes = from.getKeepsWrites()};
 }
 
 void write_text(const versioned_text& from, message::ClusterView::VersionedText::Builder to) {

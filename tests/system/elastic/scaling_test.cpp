@@ -212,7 +212,7 @@ TEST(Scaling, ReplacesADeadNode) {
   EXPECT_THAT(nodes.expect_writes_at("d"), IsEmpty());
 }
 
-TEST(Scaling, WarnsThatRemovingAnUnreachableLeaderGivesUpItsWrites) {
+TEST(Scaling, RemovesAnUnreachableLeaderOfAQuorum) {
   elastic_processes nodes{{"a", "b", "c"}, "replication = \"leader-leader\"\n"};
   nodes.run("nodes drain b");
   EXPECT_THAT(nodes.run("losses --data " + nodes.cluster.directory() + "/b"),
@@ -221,7 +221,7 @@ TEST(Scaling, WarnsThatRemovingAnUnreachableLeaderGivesUpItsWrites) {
   ASSERT_TRUE(nodes.settles("abc", 1));
   nodes.cluster.kill_hard("c");
   ASSERT_TRUE(nodes.prints("nodes list", "\nc +unreachable"));
-  EXPECT_THAT(nodes.run("nodes remove c"), HasSubstr("writes that only c has stored"));
+  EXPECT_THAT(nodes.run("nodes remove c"), HasSubstr("c is removed")) << "a quorum has each write";
 }
 
 TEST(Scaling, NamesTheNodeWithoutWhichAMoveHasNoMajority) {

@@ -139,6 +139,10 @@ TEST_F(LeaderLeaderProcesses, RefusesCommandsThatPickOneWinner) {
                                    {"SETNX", "k", "v"},
                                    {"MSETNX", "k", "v"},
                                    {"RENAMENX", "up-a", "k"},
+                                   {"RENAME", "up-a", "k"},
+                                   {"APPEND", "k", "v"},
+                                   {"SETRANGE", "k", "0", "v"},
+                                   {"INCRBYFLOAT", "k", "0.5"},
                                    {"COPY", "up-a", "k"},
                                    {"GETSET", "k", "v"},
                                    {"GETDEL", "up-a"},
@@ -162,6 +166,16 @@ TEST_F(LeaderLeaderProcesses, RefusesCommandsThatPickOneWinner) {
   EXPECT_TRUE(eventually([&] {
     return redis_client{cache.redis_port("a"), 10'000}.run({"SET", "k", "v", "NX"}).text == "OK";
   }));
+}
+
+TEST_F(LeaderLeaderProcesses, RemovesAnUnreachableNodeOnlyIfItsWritesMayBeLost) {
+  start();
+  cluster_.kill_hard("c");
+  const auto refused = cluster_.command("a", "nodes remove c");
+  EXPECT_EQ(refused.code, 1);
+  EXPECT_NE(refused.output.find("nodes remove c --lose-writes"), std::string::npos)
+      << refused.output;
+  EXPECT_EQ(cluster_.command("a", "nodes remove c --lose-writes").code, 0);
 }
 
 // With `after`, a node first applies the writes that the client has observed on another node.

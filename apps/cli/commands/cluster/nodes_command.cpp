@@ -28,7 +28,8 @@ struct nodes_options {
   std::string action = "list";  ///< Such as list, drain or pause.
   std::string name;             ///< The node to change.
   bool json = false;
-  bool no_wait = false;  ///< Returns once the controller has accepted a drain or a removal.
+  bool no_wait = false;       ///< Returns once the controller has accepted a drain or a removal.
+  bool loses_writes = false;  ///< Lets a removal give up the writes of an unreachable node.
 };
 
 using node_list = message::NodeList;
@@ -147,6 +148,15 @@ std::string progress_line(node_list::Reader list, node_list::Node::Reader node) 
   return line;
 }
 
+result<http_response> send_membership_change(const cluster_config& config,
+                                             const nodes_options& options) {
+  http_request request{"POST", fmt::format("{}/{}/{}", nodes_path, options.name, options.action),
+                       ""};
+  if (options.loses_writes) request.query.emplace("lose_writes", "true");
+  return call_first_reachable(config, contacts_of(config, options.name), request,
+                              call_timeout(config) + node_list_timeout);
+}
+
 /// Follows a drain or a removal, and prints a line whenever the progress changes.
 class departure_watcher {
  public:
@@ -154,6 +164,7 @@ class departure_watcher {
   departure_watcher(const cluster_config& config, const nodes_options& options,
                     std::uint64_t version)
       : config_(config),
+        options_(options),
         name_(options.name),
         is_removal_(options.action == "remove"),
         version_(version),
@@ -193,7 +204,10 @@ class departure_watcher {
         print_drained(each.getState() == "up");
         return exit_ok;
       }
-      if (is_removal_ && each.getState() != "up") warn_of_unreplicated_writes();
+      if (is_removal_ && each.getState() != "up") {
+        if (const auto refusal = refusal_to_lose_writes()) return report_failure(*refusal);
+        warn_of_unreplicated_writes();
+      }
       const auto line = progress_line(list, each);
       if (line != last_line_) print_line("{}", line);
       last_line_ = line;
@@ -225,10 +239,23 @@ class departure_watcher {
     return has_total_order(service.replication) && service.acknowledge == acknowledgement::async;
   }
 
+  /// A removal would wait forever for the writes of a node that has failed since the command. The
+  /// controller says so if it gets the command again.
+  std::optional<std::string> refusal_to_lose_writes() const {
+    if (!awaits_writes()) return std::nullopt;
+    const auto response = send_membership_change(config_, options_);
+    if (!response || (*response).status != 409) return std::nullopt;
+    return explanation_in(*response);
+  }
+
+  bool awaits_writes() const {
+    return !options_.loses_writes && !services_with_lone_writes(config_.services).empty();
+  }
+
   /// Warns once if a service lets an unreachable node acknowledge writes by itself.
   void warn_of_unreplicated_writes() {
-    const auto acknowledges_alone = [](const service_config& each) {
-      return has_async_leader(each) || has_several_writers(each.replication);
+    const auto acknowledges_alone = [this](const service_config& each) {
+      return has_async_leader(each) || (has_several_writers(each.replication) && !awaits_writes());
     };
     if (std::ranges::none_of(config_.services, acknowledges_alone)) return;
     if (std::exchange(has_warned_, true)) return;
@@ -240,6 +267,7 @@ class departure_watcher {
   }
 
   const cluster_config& config_;
+  const nodes_options& options_;
   std::string name_;
   bool is_removal_;
   bool has_warned_ = false;
@@ -249,10 +277,7 @@ class departure_watcher {
 };
 
 int change_membership(const cluster_config& config, const nodes_options& options) {
-  const http_request request{"POST",
-                             fmt::format("{}/{}/{}", nodes_path, options.name, options.action), ""};
-  auto response = call_first_reachable(config, contacts_of(config, options.name), request,
-                                       call_timeout(config) + node_list_timeout);
+  auto response = send_membership_change(config, options);
   if (!response && response.error().code == errc::unreachable)
     return report_failure(no_response_error(response.error()).text);
   if (!response)
@@ -342,6 +367,8 @@ class nodes_command final : public cli_command {
       each->add_option("NAME", options_.name, "The name of the node")->required();
     for (auto* each : {drain, remove})
       each->add_flag("--no-wait", options_.no_wait, "Do not wait until the replicas have moved");
+    remove->add_flag("--lose-writes", options_.loses_writes,
+                     "Give up the asynchronous writes that only an unreachable node has");
     parser.add_action(command, "pause", "Stop all moves until `nodes resume`");
     parser.add_action(command, "resume", "Continue the moves");
     parser.add_action(command, "cancel", "Like pause, and also give up the copies in progress");

@@ -211,6 +211,28 @@ TEST(Signals, NameAClusterCommandThatHasTimedOut) {
   EXPECT_THAT(run.console.status(), HasSubstr("through c has just failed: the cluster command"));
 }
 
+TEST(Signals, NameTheOptionWithWhichARemovalLosesWrites) {
+  operated_cluster run{options_for(replication_pattern::leader_leader, 3, 1)};
+  const auto remove_and_keep_writes = [](auto out) {
+    out.setRemove("c");
+    out.initAwaitedServices(1).set(0, "courier");
+  };
+
+  // Node c fails after the command, but before it has passed on its writes.
+  ASSERT_EQ(run.console.command([](auto out) { out.setPauseMoves(); }), "");
+  ASSERT_EQ(run.console.command(remove_and_keep_writes), "");
+  run.crash({"c"});
+  run.world.run_for(10s);
+  ASSERT_EQ(run.console.command([](auto out) { out.setResumeMoves(); }), "");
+  run.world.run_for(20s);
+  EXPECT_NE(run.operations.view()->find(node_id_of("c")), nullptr);
+  EXPECT_THAT(run.console.command(remove_and_keep_writes), HasSubstr("remove c --lose-writes"));
+
+  ASSERT_EQ(run.console.command([](auto out) { out.setRemove("c"); }), "");
+  run.world.run_for(10s);
+  EXPECT_EQ(run.operations.view()->find(node_id_of("c")), nullptr);
+}
+
 TEST(Signals, NameARemovalThatARecoveryHasLeftWithoutASuccessor) {
   operated_cluster run{options_for(raft_pattern, 4, 4)};
   ASSERT_EQ(run.console.command([](auto out) { out.setPauseMoves(); }), "");

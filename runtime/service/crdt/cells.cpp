@@ -3,6 +3,7 @@
 // becomes the reset total of the contribution. The counter then reads 5 - 2 = 3 on every replica.
 #include "runtime/service/crdt/cells.hpp"
 
+#include "runtime/service/crdt/lww_fields.hpp"
 #include "runtime/service/crdt/varint.hpp"
 
 #include <algorithm>
@@ -390,6 +391,29 @@ std::vector<write_effect> effects_of(const change& record_change) {
     }
   }
   return effects;
+}
+
+bool repeats_fields(const cell_delta& delta) {
+  const auto written = std::ranges::find(delta.changes, lww_cell_id, &cell_change::id);
+  if (written == delta.changes.end() || !written->value) return false;
+
+  // See changed_fields() for the format. A field that the write has only read keeps its timestamp.
+  auto value = *written->value;
+  varint_reader in{value};
+  bool has_older_field = in.fixed64() > unset_field_timestamp.value;
+  for (auto count = in.varint(); count > 0 && in.ok(); --count) {
+    (void)in.varint();
+    if (in.fixed64() != 0) has_older_field = true;
+  }
+
+  // The record follows, and is only a root pointer if all these fields have their defaults.
+  return has_older_field && value.size() > sizeof(std::uint64_t);
+}
+
+bool repeats_fields(const change& record_change) {
+  if (record_change.kind != change_kind::merge) return false;
+  const auto decoded = cell_delta::decode(record_change.value);
+  return decoded && repeats_fields(*decoded);
 }
 
 bool paths_overlap(std::string_view path, std::string_view other) {

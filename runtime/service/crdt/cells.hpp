@@ -156,6 +156,10 @@ struct write_effect {
 /// cell that the change empties. Counter increments, added set elements, fallbacks and renewals are
 /// omitted, because a concurrent write never undoes them.
 std::vector<write_effect> effects_of(const change& record_change);
+/// Returns true if a write stores last-write-wins fields that it has only read. Such a write brings
+/// these fields back after a concurrent delete, and so undoes that delete.
+bool repeats_fields(const cell_delta& delta);
+bool repeats_fields(const change& record_change);
 /// Returns true if a write to one of the two write_effect paths can overwrite a write to the other
 /// path.
 bool paths_overlap(std::string_view path, std::string_view other);

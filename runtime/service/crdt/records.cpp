@@ -33,6 +33,17 @@ conflict_kind classify_conflict(const change& record_change, bool has_sibling, b
   return record_change.base.none() ? conflict_kind::created_both : conflict_kind::updated_both;
 }
 
+/// Returns true if a write stores a version that is built on an earlier one, although `before` has
+/// no version left. A concurrent erase has then removed that earlier version.
+bool undoes_erase(const change& record_change, const cell_delta* delta, const cell_map& before) {
+  if (before.newest_version({}) != nullptr || before.newest_version(lww_cell_id) != nullptr)
+    return false;
+  if (delta == nullptr) return record_change.kind == change_kind::put && !record_change.base.none();
+  const bool stores_whole_record = !delta->changes.empty() && delta->changes.front().id.empty() &&
+                                   delta->changes.front().value.has_value();
+  return stores_whole_record ? !record_change.base.none() : repeats_fields(*delta);
+}
+
 constexpr char chunk_format_version = 1;
 
 struct chunk_origin {
@@ -208,6 +219,13 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
   if (!is_consistent() && slot_covers(record_change.key, writer_entry.id)) return;
 
   auto record_cells = siblings_.read_cells(record_change.key);
+  if (conflicts != nullptr && is_consistent() && undoes_erase(record_change, delta, record_cells))
+    conflicts->push_back({.kind = conflict_kind::erased_updated,
+                          .key = std::string{record_change.key},
+                          .incoming = writer_entry.id,
+                          .existing = {},
+                          .winner_id = writer_entry.id});
+
   if (delta != nullptr) {
     record_cells.apply(*delta, writer_entry, tag, tag_resolver());
     record_resets(writer_entry, record_change.key, *delta);

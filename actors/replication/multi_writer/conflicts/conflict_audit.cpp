@@ -7,6 +7,13 @@ namespace understudy::multi_writer {
 void conflict_audit::add_entry(const crdt::entry& next) {
   if (resolved_.covers(next.id)) return;
   for (const auto& change : next.changes) {
+    // Even a write without other effects may undo a delete that it has not seen.
+    const std::string key{change.key};
+    if (const auto last = last_writes_.find(key); last != last_writes_.end()) {
+      const bool misses_erase = !last->second.is_put && !next.context.covers(last->second.id);
+      if (misses_erase && crdt::repeats_fields(change)) suspects_.insert(key);
+    }
+
     // Skip the changes that write no single record.
     const auto effects = crdt::effects_of(change);
     if (effects.empty() || change.kind == crdt::change_kind::clear ||
@@ -14,7 +21,6 @@ void conflict_audit::add_entry(const crdt::entry& next) {
       continue;
 
     // Siblings are the direct evidence of a conflict.
-    const std::string key{change.key};
     if (records_.get(key).form == crdt::record_form::siblings) suspects_.insert(key);
 
     // The audit already follows this record. The record is a suspect if this write was not built on

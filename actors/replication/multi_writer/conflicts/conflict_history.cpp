@@ -55,6 +55,7 @@ void conflict_history::add_write(concurrent_write write) {
 }
 
 void conflict_history::append(concurrent_write write) {
+  if (write.erases_record() && !write.metadata.empty()) last_erase_ = write.id;
   bytes_ += bytes_of(write);
   writes_.push_back(std::move(write));
 }

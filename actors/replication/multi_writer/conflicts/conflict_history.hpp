@@ -39,6 +39,10 @@ class conflict_history {
   /// Adds a write. Adding a write twice is harmless, and takes no memory if the first copy is from
   /// before the scan.
   void add_write(concurrent_write write);
+  /// Returns true if a write with `context` has not seen the latest delete by a local request.
+  bool has_erase_unseen_by(const crdt::version_vector& context) const {
+    return !last_erase_.none() && !context.covers(last_erase_);
+  }
   /// Frees the writes that were added since begin_scan().
   void undo_scan();
   /// Records that the version `id`, which `node` wrote, is concurrent with the other `siblings`.
@@ -94,6 +98,7 @@ class conflict_history {
   std::size_t earlier_count_ = 0;  ///< The writes from before the scan. They are sorted.
   std::size_t bytes_ = 0;          ///< See bytes().
   std::vector<observed_sibling> siblings_;
+  crdt::dot last_erase_;      ///< See has_erase_unseen_by().
   crdt::version_vector gap_;  ///< Covers the unknown writes and their contexts.
 };
 

@@ -8,7 +8,6 @@
 #include "actors/replication/multi_writer/conflicts/conflict_resolution.hpp"
 
 #include "runtime/core/ensure.hpp"
-#include "runtime/service/crdt/cells.hpp"
 
 #include <algorithm>
 #include <map>
@@ -172,6 +171,7 @@ std::map<std::string_view, index_list> group_by_path(const std::vector<concurren
   std::map<std::string_view, index_list> by_path;
   for (std::size_t i = 0; i < count; ++i) {
     const auto& write = writes[i];
+    if (write.path == repeated_fields_path) continue;
     const bool is_entry = !write.path.empty() && !write.path.starts_with(crdt::lww_cell_id);
     const bool is_gone =
         !write.is_put() || removed[write.path].covers(write.id) || reset.covers(write.id);
@@ -199,6 +199,35 @@ index_list writes_overlapping(std::string_view path,
       if (const auto at = by_path.find(other); at != by_path.end()) add(*at);
   std::ranges::sort(found);
   return found;
+}
+
+/// Returns the deletes among the first `count` writes whose record has its old fields again.
+///
+/// Suppose that node a deletes a record, while node b increments its counter. The increment repeats
+/// the title that node b has read, so the record is back with that title.
+std::vector<lost_write> find_undone_erases(const std::vector<concurrent_write>& writes,
+                                           std::size_t count) {
+  // A later delete removes the repeated fields again, and a later reset replaces them.
+  crdt::version_vector erased;
+  crdt::version_vector reset;
+  for (const auto& each : std::span{writes}.first(count)) {
+    if (each.path.empty() && !each.is_put()) erased.merge(each.context);
+    if (each.path == crdt::lww_cell_id) reset.merge(each.context);
+  }
+  index_list repeats;
+  for (std::size_t i = 0; i < count; ++i) {
+    const bool is_gone = erased.covers(writes[i].id) || reset.covers(writes[i].id);
+    if (writes[i].path == repeated_fields_path && !is_gone) repeats.push_back(i);
+  }
+
+  std::vector<lost_write> undone;
+  for (std::size_t i = 0; i < count; ++i) {
+    if (!writes[i].erases_record() || reset.covers(writes[i].id)) continue;
+    const auto concurrent = std::ranges::find_if(
+        repeats, [&](std::size_t each) { return !writes[each].has_seen(writes[i]); });
+    if (concurrent != repeats.end()) undone.push_back({i, *concurrent});
+  }
+  return undone;
 }
 
 }  // namespace
@@ -273,8 +302,9 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
 std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes,
                                          std::size_t count) {
   const auto by_path = group_by_path(writes, count);
-  std::vector<lost_write> lost;
+  auto lost = find_undone_erases(writes, count);
   std::set<crdt::dot> reported;
+  for (const auto& each : lost) reported.insert(writes[each.index].id);
   for (const auto& each : by_path) {
     // Decide this field together with the writes that overlap it, such as a delete of the record.
     const auto subset_indexes = writes_overlapping(each.first, by_path);

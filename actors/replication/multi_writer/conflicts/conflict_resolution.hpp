@@ -26,6 +26,7 @@
 /// receive thousands of writes per second.
 
 #include "messages/ids.hpp"
+#include "runtime/service/crdt/cells.hpp"
 #include "runtime/service/crdt/entry.hpp"
 
 #include <cstddef>
@@ -33,6 +34,10 @@
 #include <vector>
 
 namespace understudy::multi_writer {
+
+/// The path of a write's effect on the fields that it has only read (crdt::repeats_fields()). That
+/// effect is never lost, and undoes nothing but a concurrent delete.
+inline constexpr std::string_view repeated_fields_path = crdt::fallback_prefix;
 
 /// The effect of one log entry on a record, or on one field of the record.
 struct concurrent_write {
@@ -50,6 +55,7 @@ struct concurrent_write {
   std::string metadata = {};  ///< The encoded request_metadata. Not used for the decision.
 
   bool is_put() const { return kind == crdt::change_kind::put; }
+  bool erases_record() const { return kind == crdt::change_kind::erase && path.empty(); }
   bool has_seen(const concurrent_write& other) const { return context.covers(other.id); }
 };
 

@@ -331,6 +331,16 @@ void lost_write_tracker::collect_writes(const crdt::entry& source, log_index ind
                                   change.base, source.context, effect.kind, resolves_siblings,
                                   std::move(effect.path), metadata_for(conflict)});
     }
+
+    // Every increment repeats fields. If all were added, a busy record could never be decided.
+    if (conflict.history.has_erase_unseen_by(source.context) && crdt::repeats_fields(change))
+      conflict.history.add_write({.id = source.id,
+                                  .timestamp = source.timestamp,
+                                  .node = std::string{source.node},
+                                  .base = {},
+                                  .context = source.context,
+                                  .resolves_siblings = true,
+                                  .path = std::string{repeated_fields_path}});
     charge_or_postpone(conflict, conflict.history.bytes() - bytes_before);
   };
 

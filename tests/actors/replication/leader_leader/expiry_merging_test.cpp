@@ -268,6 +268,18 @@ TEST_F(ExpiryMerging, OnlyTheOverwrittenValueIsListedAsLost) {
   EXPECT_EQ(lost_writes_at("b"), 0u);
 }
 
+TEST_F(ExpiryMerging, ADeleteOfACounterThatLosesToASetIsListed) {
+  ASSERT_EQ(run("a", {"SET", "n", "5"}), "OK");
+  ASSERT_EQ(run("a", {"INCR", "n"}), "6");
+  ASSERT_TRUE(agree(cluster_));
+  partition();
+  ASSERT_EQ(run("b", {"SET", "n", "7"}), "OK");
+  cluster_.advance(1s);
+  ASSERT_EQ(run("a", {"DEL", "n"}), "1");
+  expect_after_heal({"GET", "n"}, "7");
+  EXPECT_EQ(lost_writes_at("a"), 1u);
+}
+
 TEST_F(ExpiryMerging, CounterDoesNotGrowWithRestarts) {
   std::vector<std::uint64_t> sizes;
   for (int i = 0; i < 10; ++i) {

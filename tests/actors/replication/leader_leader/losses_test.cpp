@@ -499,5 +499,41 @@ TEST(LeaderLeaderLosses, ARequestThatSetSeveralFieldsAndLostOneIsListed) {
   expect_losses(cluster, "a", 1);
 }
 
+/// Returns a service that deletes an article for the amount 0, sets its title for a negative
+/// amount, and counts any other amount.
+service erasable_articles() {
+  service s{"counter"};
+  s.on<counter::Add, counter::Total>(
+      [](counter::Add::Reader add) { return add.getName(); },
+      [](record<merges::Article>& kept, counter::Add::Reader add, counter::Total::Builder) {
+        if (add.getAmount() == 0) return kept.erase();
+        if (add.getAmount() < 0) return kept.edit().setTitle("a title");
+        kept.edit().setReads(kept.read().getReads() + add.getAmount());
+      });
+  return s;
+}
+
+// {a} | {b, c}. Node b counts, and node a deletes. That delete is lost only if the title comes
+// back.
+TEST(LeaderLeaderLosses, ADeleteIsListedIfAnIncrementBringsTheFieldsBack) {
+  simulated_cluster cluster{leaders(3, test_seed()), erasable_articles};
+  ASSERT_TRUE(all_lead(cluster));
+  for (const auto* name : {"x", "deleted at both"}) add_now(cluster, "a", name, -1);
+  add_now(cluster, "a", "untitled", 5);
+  ASSERT_TRUE(agree(cluster));
+  cluster.network().isolate({"a"});
+  for (const auto* name : {"x", "deleted at both", "untitled"}) {
+    add_now(cluster, "b", name, 1);
+    cluster.advance(10ms);
+    add_now(cluster, "a", name, 0);
+  }
+  add_now(cluster, "b", "deleted at both", 0);
+  cluster.network().heal();
+  ASSERT_TRUE(agree(cluster));
+  cluster.advance(5s);
+  expect_losses(cluster, "a", 1);
+  expect_losses(cluster, "b", 0);
+}
+
 }  // namespace
 }  // namespace understudy::leader_leader

@@ -56,20 +56,24 @@ std::optional<std::string> obstacle_of_entity(const detail::receiver_info& entit
       entity.name, single_writer_cure, detail::class_name(entity.class_id));
 }
 
-/// Returns true if the program has chosen what concurrent writes to a record of `kind` do.
-bool resolves_conflicts(const service& owner, const record_kinds::kind& kind) {
-  if (kind.merge || owner.kinds().is_last_write_wins(kind.type)) return true;
-  if (kind.type.getFields().size() == 0) return true;
-  // An invalid annotation has an error of its own. An expiry time alone merges nothing.
-  auto plan = crdt::merge_plan::from_schema(kind.type);
-  return !plan || plan->uses_cells || plan->is_counter_record;
+std::string obstacle_of_field(const record_kinds::kind& kind, capnp::StructSchema::Field field) {
+  return fmt::format(
+      "but {0}.{1} does not say how its conflicts end, and would lose acknowledged writes: if two "
+      "nodes change it at the same time, only one change stays. Annotate it with $Merge.counter, "
+      "$Merge.set or $Merge.map; or accept the loss with $Merge.newest, which is how any stored "
+      "data was written, or with last_write_wins<{2}>() for all such fields; or {3} for a new "
+      "cluster",
+      field.getContainingStruct().getShortDisplayName().cStr(), field.getProto().getName().cStr(),
+      kind.display_name(), single_writer_cure);
 }
 
 std::optional<std::string> obstacle_of_kind(const service& owner, const record_kinds::kind& kind,
                                             conflict_policy conflicts) {
-  const bool is_stored = (kind.has_name || kind.is_used) && kind.name != entities::hidden_kind &&
-                         kind.name != entities::ordered_kind;
-  if (!is_stored || resolves_conflicts(owner, kind)) return std::nullopt;
+  if (!crdt::lacks_conflict_rule(owner, kind)) return std::nullopt;
+
+  // A record that merges field by field has no siblings.
+  if (const auto plan = *crdt::merge_plan::from_schema(kind.type); plan.uses_cells)
+    return obstacle_of_field(kind, *plan.first_field_without_rule());
 
   // Only a record-level handler can read siblings.
   const auto entity = std::ranges::find(owner.receivers(), kind.name, &detail::receiver_info::name);

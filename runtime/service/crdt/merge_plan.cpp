@@ -6,6 +6,7 @@
 //    time. It also refuses annotations at a depth where they would have no effect.
 #include "runtime/service/crdt/merge_plan.hpp"
 
+#include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
 
 #include <fmt/format.h>
@@ -29,7 +30,8 @@ failure annotation_error(field annotated, const std::string& reason) {
               annotated.getProto().getName().cStr() + ": " + reason};
 }
 
-/// Returns the merge annotations of a field or a struct.
+/// Returns the merge annotations of a field or a struct, except for `$Merge.newest`, which changes
+/// no merge.
 template <class Declaration>
 std::vector<capnp::schema::Annotation::Reader> merge_annotations_of(Declaration declared) {
   std::vector<capnp::schema::Annotation::Reader> found;
@@ -40,9 +42,15 @@ std::vector<capnp::schema::Annotation::Reader> merge_annotations_of(Declaration 
   return found;
 }
 
+bool accepts_loss(field declared) {
+  for (const auto each : declared.getProto().getAnnotations())
+    if (each.getId() == annotation_newest) return true;
+  return false;
+}
+
 /// Checks the rules that hold for every field that has a merge annotation.
 status check_annotated_field(field annotated) {
-  if (merge_annotations_of(annotated).size() > 1)
+  if (merge_annotations_of(annotated).size() > 1 || accepts_loss(annotated))
     return annotation_error(annotated, "a field can have only one merge annotation");
   if (is_in_union(annotated))
     return annotation_error(annotated, "a union member cannot have a merge annotation");
@@ -243,7 +251,14 @@ result<merge_plan> merge_plan::from_schema(capnp::StructSchema type) {
                             std::ranges::all_of(built.merged_fields, is_counter) &&
                             built.lww_fields.empty() && !merges_per_field;
   built.uses_cells = !built.is_counter_record && (!built.merged_fields.empty() || merges_per_field);
-  if (!built.uses_cells) return built;
+  if (!built.uses_cells) {
+    // In a single value, a write to any other field would overwrite this field too.
+    const auto newest = std::ranges::find_if(built.lww_fields, accepts_loss);
+    if (newest == built.lww_fields.end()) return built;
+    return annotation_error(*newest,
+                            "$Merge.newest requires a record that merges field by field; annotate "
+                            "the struct with $Merge.fields");
+  }
 
   // Some annotations work only on a record that is a single value.
   if (built.expiry_field)
@@ -257,6 +272,31 @@ result<merge_plan> merge_plan::from_schema(capnp::StructSchema type) {
   return built;
 }
 
+std::optional<field> merge_plan::first_field_without_rule() const {
+  for (const auto each : lww_fields)
+    if (!accepts_loss(each)) return each;
+  for (const auto& map : merged_fields) {
+    if (!map.key) continue;
+    for (const auto each : map.key->getContainingStruct().getFields()) {
+      const bool merges = each == *map.key || std::ranges::count(map.counters, each) > 0;
+      if (!merges && !accepts_loss(each)) return each;
+    }
+  }
+  return std::nullopt;
+}
+
+bool lacks_conflict_rule(const service& owner, const record_kinds::kind& kind) {
+  const bool is_stored = (kind.has_name || kind.is_used) && kind.name != entities::hidden_kind &&
+                         kind.name != entities::ordered_kind;
+  if (!is_stored || kind.type.getFields().size() == 0) return false;
+  if (kind.merge || owner.kinds().is_last_write_wins(kind.type)) return false;
+
+  // An invalid annotation has an error of its own. An expiry time alone merges nothing.
+  const auto plan = merge_plan::from_schema(kind.type);
+  if (!plan || (*plan).is_counter_record) return false;
+  return !(*plan).uses_cells || (*plan).first_field_without_rule().has_value();
+}
+
 result<merge_plans> merge_plans::from_service(const service& definition, conflict_policy policy,
                                               const merge_wrapper& wrap) {
   if (auto valid = check_rows(definition); !valid) return valid.error();
@@ -268,6 +308,7 @@ result<merge_plans> merge_plans::from_service(const service& definition, conflic
     auto plan = plan_kind(kind, definition.kinds().all());
     if (!plan) return plan.error();
     if (kind.merge && wrap) plan->custom_merge = wrap(kind);
+    plan->needs_siblings = built.exposes_siblings() && lacks_conflict_rule(definition, kind);
     trivial = trivial && plan->is_trivial();
     plans.push_back({kind.prefix(), std::move(*plan)});
   }

@@ -30,6 +30,7 @@ inline constexpr std::uint64_t annotation_set = 0x9c05e8d1427fb36au;
 inline constexpr std::uint64_t annotation_map = 0xb86d2f4ea1907c53u;
 inline constexpr std::uint64_t annotation_fields = 0xf27c9b1e5d80a436u;
 inline constexpr std::uint64_t annotation_expires = 0xa93e60d7c1f42b58u;
+inline constexpr std::uint64_t annotation_newest = 0xc7d41f8a62e0b395u;
 
 /// Returns true if the field is a member of its struct's union. All members of a union merge as one
 /// field.
@@ -53,7 +54,7 @@ struct merge_plan {
 
   capnp::StructSchema type;
   std::vector<merged_field> merged_fields = {};  ///< Counters, sets and maps, in schema order.
-  /// The fields without a merge annotation. For each of these fields, the last write wins.
+  /// The fields for which the last write wins: those with `$Merge.newest` or without annotation.
   std::vector<capnp::StructSchema::Field> lww_fields = {};
   /// True if the record's fields merge independently (see crdt_codec.hpp). If false, the record is
   /// a single value.
@@ -66,15 +67,24 @@ struct merge_plan {
   /// The application's function that merges concurrent versions of a record, or null. Allowed only
   /// if the record type has no annotation other than an expiry time.
   keyed_merger custom_merge = nullptr;
+  /// True if only record::siblings() resolves the conflicts, so that a reader must call it.
+  bool needs_siblings = false;
 
   /// Returns true if plain last-write-wins on the whole record is sufficient.
   bool is_trivial() const {
-    return !uses_cells && !is_counter_record && !expiry_field && !custom_merge;
+    return !uses_cells && !is_counter_record && !expiry_field && !custom_merge && !needs_siblings;
   }
+  /// Returns the first field, also of a map's entries, whose concurrent changes would be lost
+  /// although it lacks `$Merge.newest`. Requires `uses_cells`.
+  std::optional<capnp::StructSchema::Field> first_field_without_rule() const;
 
   /// Fails with invalid_input if an annotation of `type`, or of a type within it, has no effect.
   static result<merge_plan> from_schema(capnp::StructSchema type);
 };
+
+/// Returns true if the program of `owner` neither merges the concurrent versions of a record of
+/// `kind`, nor has accepted their loss.
+bool lacks_conflict_rule(const service& owner, const record_kinds::kind& kind);
 
 /// The merge plans for all record types of a service. Cheap to copy.
 class merge_plans {

@@ -14,6 +14,8 @@
 #include "runtime/service/crdt/crdt_codec.hpp"
 #include "runtime/service/crdt/single_value_record.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <limits>
 
@@ -132,6 +134,21 @@ std::vector<record_bytes> request_view::siblings(std::string_view key) {
   std::vector<record_bytes> siblings;
   for (const auto& each : found) siblings.push_back(aligned_copy(each.value));
   return siblings;
+}
+
+status request_view::check_siblings_were_read() const {
+  if (!plans_.exposes_siblings()) return done{};
+  for (const auto& [key, base] : read_bases_) {
+    const auto* plan = base.saw_all_siblings ? nullptr : plans_.find(key);
+    if (plan == nullptr || !plan->needs_siblings) continue;
+    if (records_.get(key).form != record_form::siblings) continue;
+    return failure{errc::invalid_input,
+                   fmt::format("a record of the type {0} has concurrent versions, but the handler "
+                               "has read only the newest; call siblings() before edit(), or accept "
+                               "the loss of the others with last_write_wins<{0}>() on the service",
+                               plan->type.getShortDisplayName().cStr())};
+  }
+  return done{};
 }
 
 void request_view::erase(std::string_view key) {

@@ -64,6 +64,10 @@ class request_view : public request_view_base {
   /// write per record. The changes point into this view. The result reuses the memory of
   /// `reusable`.
   std::vector<change> changes(const dot& entry_id, std::vector<change> reusable = {}) const;
+  /// Fails if the handler has read only the newest version of a record whose conflicts it must
+  /// resolve (merge_plan::needs_siblings). Call it after the handler, which may ask for the
+  /// siblings before or after its read.
+  status check_siblings_were_read() const;
   bool has_changes() const { return !write_set_.empty(); }
   /// Returns true if the request may use the reserves of memory and disk.
   bool counts_as_delete() const { return uses_reserve() || write_set_.has_only_deletes(); }

@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "tests/actors/application/plain/plain.capnp.h"
+#include "tests/runtime/service/crdt/merges.capnp.h"
 #include "tests/support/record_counter.capnp.h"
 
 namespace plain::conflicts {
@@ -65,6 +66,17 @@ TEST(ConflictChoice, IsAnAnnotationAMergeFunctionOrLastWriteWins) {
   EXPECT_EQ(refusal(us::service{"shop"}.last_write_wins<Add>().add<holder<Add>>("holder")), "");
   EXPECT_EQ(refusal(with_records().last_write_wins<Add>()), "");
   EXPECT_EQ(refusal(with_entity<Locate>()), "") << "a state without fields has nothing to lose";
+}
+
+TEST(ConflictChoice, IsDemandedForEachFieldOfAnAnnotatedRecord) {
+  EXPECT_THAT(refusal(with_entity<merges::NamedVisits>()),
+              testing::AllOf(HasSubstr("NamedVisits.name"), HasSubstr("$Merge.newest")));
+  EXPECT_THAT(refusal(with_entity<merges::UncountedPoll>()), HasSubstr("PlainTally.votes"));
+  EXPECT_THAT(refusal(with_entity<merges::FieldsArticle>(), us::conflict_policy::siblings),
+              HasSubstr("FieldsArticle.title"));
+  EXPECT_EQ(refusal(with_entity<merges::NamedVisits>().last_write_wins<merges::NamedVisits>()), "");
+  EXPECT_EQ(refusal(with_entity<merges::Article>()), "");
+  EXPECT_EQ(refusal(with_entity<merges::Shapes>()), "");
 }
 
 TEST(ConflictChoice, ForATypeThatIsNotStoredChangesNothing) {

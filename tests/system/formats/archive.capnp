@@ -9,12 +9,12 @@ struct Ledger {
   marks @0 :List(Text) $Merge.set;  # With a leader, a repeated mark stays visible.
   total @1 :Int64 $Merge.counter;
   entries @2 :List(Add) $Merge.map("name");
-  newest @3 :Text;
+  newest @3 :Text $Merge.newest;
 }
 struct Waiting { request @0 :Text; }
 struct Exports {}
 
-struct Add { name @0 :Text; amount @1 :Int64; }
+struct Add { name @0 :Text; amount @1 :Int64 $Merge.newest; }
 struct Start { delayMs @0 :UInt32; }
 struct Mark { text @0 :Text; }
 struct Alarm {}

@@ -348,6 +348,8 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   });
   batch.result.read_index = std::max(batch.result.read_index, view.read_index());
   if (ran.error) return reject(reply, *ran.error);
+  if (const auto read = view.check_siblings_were_read(); !read)
+    return reject(reply, {message::Reason::UNPROCESSABLE, read.error().text});
 
   const auto bytes = view.bytes() + ran.reply.size();
   if (auto refused = check_changes(batch, request.getType(), bytes))
@@ -454,6 +456,8 @@ bool request_executor::run_periodic_task(const service::periodic_task& task,
   const auto bytes_max = group_.limits.request_bytes;
   auto ran = understudy::execute(group_.service, task, view, node_, bytes_max);
 
+  if (const auto read = view.check_siblings_were_read(); !read && !ran.error)
+    ran.error = rejection{message::Reason::FAILED, read.error().text};
   // A `clear` adds the resets of all counters to the changes that the handler has made.
   if (!ran.error && view.bytes() > bytes_max)
     ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};

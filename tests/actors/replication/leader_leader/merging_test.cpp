@@ -121,6 +121,33 @@ TEST(LeaderLeaderMerging, SiblingsAreReturnedUntilAWriteResolvesTheConflict) {
   for (const auto* node : {"a", "b", "c"}) EXPECT_EQ(value_at(cluster, node, "x"), 3) << node;
 }
 
+TEST(LeaderLeaderMerging, AHandlerThatReadsOnlyTheNewestSiblingIsRejected) {
+  const auto careless = [] {
+    service s{"counter"};
+    s.on<counter::Add, counter::Total>(
+        [](counter::Add::Reader add) { return add.getName(); },
+        [](record<counter::Add>& kept, counter::Add::Reader add, counter::Total::Builder) {
+          kept.edit().setAmount(kept.read().getAmount() + add.getAmount());
+        });
+    s.on<counter::Get, counter::Total>(
+        [](counter::Get::Reader get) { return get.getName(); },
+        [](record<counter::Add>& kept, counter::Get::Reader, counter::Total::Builder reply) {
+          if (!kept.exists()) return;
+          for (const auto each : kept.siblings())
+            reply.setValue(reply.getValue() + each.getAmount());
+        });
+    return s;
+  };
+  auto options = leaders(3, test_seed());
+  options.conflicts = conflict_policy::siblings;
+  simulated_cluster cluster{options, careless};
+  write_at_both_sides(cluster);
+  const auto refused = add(cluster, "c", "x").wait();
+  EXPECT_FALSE(refused.done());
+  EXPECT_NE(refused.error_message().find("call siblings()"), std::string::npos);
+  EXPECT_EQ(value_at(cluster, "c", "x"), 3);
+}
+
 TEST(LeaderLeaderMerging, ServiceMergeFunctionCombinesAllSiblings) {
   const auto merged = [] {
     auto s = digits();

@@ -34,6 +34,7 @@ using id_list = std::vector<write_id>;
 inline service list_service() {
   using text = counter::Get;
   service lists{"lists"};
+  lists.last_write_wins<text>();
   lists.on<counter::Add, text>(
       [](counter::Add::Reader add) {
         const std::string name = add.getName();

@@ -7,12 +7,12 @@ $Cxx.namespace("merges");
 
 struct Note {
   id @0 :UInt32;
-  text @1 :Text;
+  text @1 :Text $Merge.newest;
 }
 
 struct Article {
-  title @0 :Text;
-  author @1 :Text;
+  title @0 :Text $Merge.newest;
+  author @1 :Text $Merge.newest;
   reads @2 :Int64 $Merge.counter;
   tags @3 :List(Text) $Merge.set;
   notes @4 :List(Note) $Merge.map("id");
@@ -42,7 +42,7 @@ struct WrongKey {
 struct Tally {
   name @0 :Text;
   votes @1 :Int64 $Merge.counter;
-  label @2 :Text;
+  label @2 :Text $Merge.newest;
 }
 struct Poll {
   tallies @0 :List(Tally) $Merge.map("name");
@@ -55,8 +55,8 @@ struct Vote {
 }
 
 struct Person $Merge.fields {
-  name @0 :Text;
-  city @1 :Text;
+  name @0 :Text $Merge.newest;
+  city @1 :Text $Merge.newest;
 }
 
 # -- Earlier versions of Poll and Article, with fewer annotations
@@ -68,6 +68,13 @@ struct PlainArticle { title @0 :Text; author @1 :Text; reads @2 :Int64; tags @3 
 struct FieldsArticle $Merge.fields { title @0 :Text; author @1 :Text; reads @2 :Int64; tags @3 :List(Text); }
 struct Visits { count @0 :Int64 $Merge.counter; }
 struct NamedVisits { count @0 :Int64 $Merge.counter; name @1 :Text; }
+
+struct Shapes {
+  visits @0 :Int64 $Merge.counter;
+  size :group $Merge.newest { width @1 :Int64; height @2 :Int64; }
+  owner :union $Merge.newest { nobody @3 :Void; name @4 :Text; }
+  union { open @5 :Void $Merge.newest; closed @6 :Text $Merge.newest; }
+}
 
 # -- Annotations that cannot take effect
 
@@ -82,6 +89,7 @@ struct InUnion { union { none @0 :Void; reads @1 :Int64 $Merge.counter; } }
 struct Tree { size @0 :Int64 $Merge.counter; children @1 :List(Tree); }
 struct PlainTree { children @0 :List(PlainTree); reads @1 :List(PlainTally); }
 struct Twice { reads @0 :Int64 $Merge.counter $Merge.expires; }
+struct NewestCounter { reads @0 :Int64 $Merge.counter $Merge.newest; }
 struct TwoExpiries { first @0 :Int64 $Merge.expires; second @1 :Int64 $Merge.expires; }
 struct ExpiryInUnion { union { never @0 :Void; at @1 :Int64 $Merge.expires; } }
 struct CountedKey { tallies @0 :List(Tally) $Merge.map("votes"); }

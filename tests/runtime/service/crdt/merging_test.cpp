@@ -437,6 +437,8 @@ TEST(Merging, RejectsEveryAnnotationThatWouldHaveNoEffect) {
   expect_refusal<EntryUnion>("Choice.number: a union member");
   expect_refusal<KeyInUnion>("Choice.id: the key of a map cannot be a union member");
   expect_refusal<CountedKey>("Tally.votes: the key of a map cannot be a counter");
+  expect_refusal<NewestCounter>("a field can have only one merge annotation");
+  expect_refusal<Note>("Note.text: $Merge.newest requires a record that merges field by field");
   expect_refusal<NarrowPoll>("Narrow.votes: $Merge.counter requires an Int64");
   expect_refusal<Twice>("Twice.reads: a field can have only one");
   expect_refusal<TwoExpiries>("TwoExpiries.second: a record can have only one");

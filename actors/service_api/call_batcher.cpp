@@ -84,7 +84,7 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
       if (outcome.is_passed_on) response.has_application_text = false;
       return response;
     }
-    case outcome_kind::unknown: return unknown_response(outcome.text, outcome.reason);
+    case outcome_kind::unknown: return unknown_response(outcome.text, outcome.reason, outcome.code);
     case outcome_kind::cancelled: return cancelled_response(410, outcome);
     case outcome_kind::accepted:  // batch::on_outcome() has waited instead.
     case outcome_kind::done: break;

@@ -59,9 +59,12 @@ http_response rejected_response(message::Reason reason, std::string_view text,
   return response;
 }
 
-http_response unknown_response(std::string_view text, message::Reason reason) {
-  return http_failure(http_status_of(outcome_kind::unknown, reason), "unknown", name_of(reason),
-                      text);
+http_response unknown_response(std::string_view text, message::Reason reason,
+                               const std::string& code) {
+  auto response = http_failure(http_status_of(outcome_kind::unknown, reason), "unknown",
+                               name_of(reason), text, code);
+  response.has_application_text = is_rejection_after_write(outcome_kind::unknown, reason);
+  return response;
 }
 
 }  // namespace understudy

@@ -46,6 +46,7 @@ http_response rejected_response(message::Reason reason, std::string_view text,
 /// Builds the response for a request that may or may not have been executed. The status is 500
 /// after a bug in the handler, and otherwise 504.
 http_response unknown_response(std::string_view text,
-                               message::Reason reason = message::Reason::TIMED_OUT);
+                               message::Reason reason = message::Reason::TIMED_OUT,
+                               const std::string& code = {});
 
 }  // namespace understudy

@@ -212,6 +212,8 @@ void actor_harness::stop() {
 
 std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
   auto result = std::make_shared<call_state>();
+  if (running_actor != nullptr)
+    result->report_unchecked_failure(running_actor->log_unchecked_failure, &request);
 
   // An invalid call is rejected through its result, and not by an exception.
   try {
@@ -224,8 +226,8 @@ std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
     return result;
   }
 
-  // The probe and the timeout outlast the call. They must not own its reply, which could then never
-  // be poisoned (result_memory).
+  // The probe and the timeout outlast the call. They must not own it, or an unchecked failure would
+  // be logged only when they end.
   const outcome_handler complete =
       [pending = std::make_shared<std::shared_ptr<call_state>>(result)](call_outcome&& ended) {
         if (const auto call = std::exchange(*pending, nullptr)) call->complete(std::move(ended));

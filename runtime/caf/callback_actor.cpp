@@ -165,17 +165,18 @@ call_outcome outcome_of_error(caf::actor_system& system, const caf::error& error
                              context.match_elements<std::string, std::string, bool>();
   auto text = is_call_error ? context.get_as<std::string>(error_text_index)
                             : exit_reason_text(system, error);
+  auto code = is_call_error ? context.get_as<std::string>(error_code_index) : "";
 
   // CAF's own errors, such as a timeout or the actor's end, do not say whether the handler has run.
   if (error == call_error::unknown || has_category_of(caf::sec::runtime_error) ||
       has_category_of(caf::exit_reason::kill))
-    return {outcome_kind::unknown, message::Reason::NONE, std::move(text)};
+    return {.kind = outcome_kind::unknown, .text = std::move(text), .code = std::move(code)};
 
   // Any other error is the application's way to reject the request.
   const bool is_temporary = is_call_error && context.get_as<bool>(error_is_temporary_index);
   return call_outcome::rejected(
       is_temporary ? message::Reason::OVERLOADED : message::Reason::FAILED, std::move(text),
-      is_call_error ? context.get_as<std::string>(error_code_index) : "");
+      std::move(code));
 }
 
 }  // namespace understudy

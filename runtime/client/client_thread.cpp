@@ -83,6 +83,13 @@ client_thread::client_thread(cluster_access access)
 }
 
 void client_thread::start() {
+  // The handle of a call may outlive the client.
+  report_unchecked_failure_ = [weak = weak_from_this()](const std::string& call,
+                                                        const call_outcome& failed) {
+    if (const auto self = weak.lock())
+      self->queue_error(call +
+                        " has failed, and no code has checked done() or reply(): " + failed.text);
+  };
   thread_ = start_thread_without_signals([self = shared_from_this()] { self->run(); });
 }
 
@@ -119,6 +126,7 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
     future.wait();
   };
   const auto state = std::make_shared<detail::call_state>(std::move(waiter));
+  state->report_unchecked_failure(report_unchecked_failure_, &request);
   const auto reject = [&](message::Reason reason, std::string text) {
     // A call that resumes an open request stays "accepted", because that request continues whether
     // or not this client can wait for it.
@@ -175,6 +183,22 @@ void client_thread::start_watch(std::shared_ptr<detail::watch_state> watch) {
   wake();
 }
 
+void client_thread::queue_error(std::string error) {
+  if (is_forked()) return;
+  const std::lock_guard lock{mutex_};
+  // A thread that calls in a loop can cause errors faster than on_error takes them.
+  if (errors_.size() >= waiting_calls_max) return;
+  if (errors_.empty()) wake();
+  errors_.push_back(std::move(error));
+}
+
+void client_thread::report_queued_errors() {
+  std::unique_lock lock{mutex_};
+  const auto errors = std::exchange(errors_, {});
+  lock.unlock();
+  for (const auto& each : errors) access_.report_error(each);
+}
+
 void client_thread::wake() const {
   ::eventfd_write(wakeup_.get(), 1);
 }
@@ -196,6 +220,7 @@ void client_thread::run() {
   }
   for (const auto& call : std::exchange(running_, {}))
     complete(*call, call->runner.abandon(message::Reason::STOPPING, "the client has stopped"));
+  report_queued_errors();
 }
 
 void client_thread::run_event_loop() {
@@ -218,6 +243,7 @@ kj::Promise<void> client_thread::serve(kj::AsyncInputStream& wakeups, node_pool&
   if (is_stopping_) return kj::READY_NOW;
   const auto watches = std::exchange(new_watches_, {});
   lock.unlock();
+  report_queued_errors();
 
   // Each watch runs until it is cancelled.
   for (const auto& each : watches) {

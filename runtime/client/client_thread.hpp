@@ -54,12 +54,16 @@ class client_thread final : public detail::call_transport,
   /// Rejects the waiting calls whose own timeout has passed. Resolves when the next one does.
   kj::Promise<void> expire_waiting_calls(kj::Timer& timer);
   void complete(pending_call& call, call_outcome result) const;
+  /// Queues an error for report_queued_errors(). Any thread may call this.
+  void queue_error(std::string error);
+  void report_queued_errors();
   void wake() const;
 
   const cluster_access access_;
   const owned_socket wakeup_;  ///< An eventfd.
   std::thread thread_;
   const pid_t process_;
+  detail::failure_reporter report_unchecked_failure_;  ///< Set by start().
 
   // Only the client's thread uses these members.
   call_list running_;
@@ -75,6 +79,7 @@ class client_thread final : public detail::call_transport,
   std::vector<std::shared_ptr<detail::watch_state>> new_watches_;
   /// The watches that count towards the limit, including `new_watches_`.
   std::vector<std::shared_ptr<detail::watch_state>> watches_;
+  std::vector<std::string> errors_;  ///< For client_options::on_error.
   bool is_stopping_ = false;
 };
 

@@ -133,6 +133,14 @@ attempt_result interpret_failure(const http_response& response) {
     return {{kind, reason, std::move(text)}};
   }
 
+  // The handler has decided, so its node works, and another attempt would only repeat its write.
+  if (const auto reason = reason_in(body, Reason::NONE);
+      body.getOutcome() == "unknown" && is_rejection_after_write(outcome_kind::unknown, reason))
+    return {{.kind = outcome_kind::unknown,
+             .reason = reason,
+             .text = std::move(text),
+             .code = std::move(code)}};
+
   // These statuses usually mean a rejection, but the node says that an attempt may have run.
   if ((status == 403 || status == 412) && body.getOutcome() == "unknown")
     return {{outcome_kind::unknown, reason_in(body, Reason::UNREACHABLE), std::move(text)}};

@@ -47,13 +47,19 @@ class responder {
       detail::refuse_coroutine<Fill, typename Reply::Builder>();
       fill(root.template initAs<Reply>());
     }
-    if (entity_ == nullptr) complete_(true, to_bytes(message), {});
+    if (entity_ == nullptr) complete_(detail::response_kind::reply, to_bytes(message), {});
   }
   /// Rejects the request with the explanation `text`, and with `code` as rejected::code(). In an
-  /// entity, throws `rejected`.
+  /// entity, throws `rejected`. In a plain actor, the outcome is unknown after a write.
   void reject(std::string text, std::string code = {}) const {
     if (entity_ != nullptr) throw rejected{text, std::move(code)};
-    complete_(false, std::move(text), detail::checked_error_code(std::move(code)));
+    complete_(detail::response_kind::rejection, std::move(text),
+              detail::checked_error_code(std::move(code)));
+  }
+  /// Rejects a request whose writes the actor has undone, as in `reject(undone{"sold out"})`.
+  void reject(const undone& cause) const {
+    if (entity_ != nullptr) throw cause;
+    complete_(detail::response_kind::undone, cause.what(), cause.code());
   }
 
  private:

@@ -349,8 +349,8 @@ std::string actor_trial::find_wrong_outcome(std::uint64_t id, const sent_chore& 
              : "a call has the reply of another instance";
 }
 
-/// Checks that a chore has changed no entity if it has ended as unavailable, or with a rejection
-/// that it has passed on.
+/// Checks that a chore has changed no entity if it has ended as unavailable, or with a rejection,
+/// which it may have passed on.
 std::string actor_trial::find_false_rejection(std::uint64_t id, const sent_chore& sent) const {
   if (sent.result.done()) return "a call is done although its handler has failed";
   if (!sent.result.rejected() || ledger_.chores[id].executors.empty()) return {};

@@ -90,16 +90,17 @@ call_result<Total> chore_actor::idle(Chore::Reader chore) {
 coroutine<std::uint64_t> chore_actor::take_steps(Chore::Reader chore) {
   const auto check_alive = while_alive("a coroutine", [] {});
   const auto at_end = kj::defer(while_alive("a coroutine's destructor", [] {}));
-  co_await idle(chore);
+  // The chore goes on even if its call or its job fails.
+  (void)(co_await idle(chore)).done();
   check_alive();
   co_await after(0s);
   check_alive();
-  co_await start_job(chore.getId(), {}, false);
+  (void)(co_await start_job(chore.getId(), {}, false)).done();
   check_alive();
   if (chore.getAct() == Chore::Act::THROW_IN_COROUTINE) fail_actor(chore.getId());
   if (chore.getAct() == Chore::Act::REJECT_IN_COROUTINE) {
     record_answer(chore.getId());
-    throw rejected{"the chore asks for a rejection", "asked_for"};
+    throw undone{"the chore asks for a rejection", "asked_for"};  // Idle has changed nothing.
   }
   co_return chore.getId();
 }
@@ -121,9 +122,15 @@ coroutine<> chore_actor::fail_after_calls(Chore::Reader chore, responder<Total> 
     throw unavailable{"the chore asks for that"};
   }
 
+  if (id % 5 == 0) {
+    record_answer(id);
+    throw rejected{"the chore asks for a rejection"};
+  }
+
   const auto refused = add_to_tally(id, Job::Ending::REJECT);
   const auto pass_on = [this, id, caller](const call_result<Total>& ended) {
     record_answer(id);
+    if (id % 5 == 1) return caller.reply();  // The unchecked failure must not get lost.
     caller.reply(ended.reply());
   };
   if (chore.getAct() == Chore::Act::PASS_ON_FROM_CALLBACK)
@@ -153,6 +160,10 @@ coroutine<> chore_actor::on(Chore::Reader chore, responder<Total> caller) {
     record_answer(id);
     caller.reply([&](auto out) { out.setValue(static_cast<std::int64_t>(index_.value_or(0))); });
   };
+  const auto check_and_finish = [finish](const auto& ended) {
+    (void)ended.done();
+    finish();
+  };
   if (act >= Chore::Act::REPLY_FROM_COROUTINE && act <= Chore::Act::THROW_IN_COROUTINE) {
     const auto awaited_id = co_await take_steps(chore);
     if (awaited_id != id) ledger_->violation = "the request of a coroutine has changed";
@@ -177,7 +188,7 @@ coroutine<> chore_actor::on(Chore::Reader chore, responder<Total> caller) {
     case Chore::Act::REPLY_FROM_JOB:
     case Chore::Act::THROW_IN_JOB:
       start_job(id, length, act == Chore::Act::THROW_IN_JOB)
-          .then(while_alive("a job's callback", [finish](const auto&) { finish(); }));
+          .then(while_alive("a job's callback", check_and_finish));
       break;
     case Chore::Act::JOB_FROM_TIMER:
       after({}, [this, length, finish] {
@@ -191,7 +202,7 @@ coroutine<> chore_actor::on(Chore::Reader chore, responder<Total> caller) {
       break;
     case Chore::Act::REPLY_FROM_CALL:
     case Chore::Act::THROW_IN_CALL:
-      idle(chore).then(while_alive("a call's callback", [finish](const auto&) { finish(); }));
+      idle(chore).then(while_alive("a call's callback", check_and_finish));
   }
 }
 

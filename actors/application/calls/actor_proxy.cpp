@@ -36,6 +36,7 @@ void write_actor_outcome(message::ActorReply::Builder out, const attempt_outcome
   } else {
     out.setReason(outcome->reason);
     out.setUnknown(outcome->text);
+    if (!outcome->code.empty()) out.setErrorCode(outcome->code);
   }
 }
 
@@ -47,8 +48,10 @@ attempt_outcome read_actor_outcome(message::ActorReply::Reader reply) {
   if (reply.isRejection())
     return call_outcome::rejected(reply.getReason(), reply.getRejection(), reply.getErrorCode());
   // A member that this version does not know leaves the outcome unknown too.
-  return call_outcome{outcome_kind::unknown, reply.getReason(),
-                      reply.isUnknown() ? reply.getUnknown().cStr() : ""};
+  return call_outcome{.kind = outcome_kind::unknown,
+                      .reason = reply.getReason(),
+                      .text = reply.isUnknown() ? reply.getUnknown().cStr() : "",
+                      .code = reply.getErrorCode()};
 }
 
 answer_source read_answer_source(message::ActorReply::Reader reply) {

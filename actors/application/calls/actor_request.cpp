@@ -21,6 +21,15 @@ detail::shared_origin share_origin(detail::request_origin origin) {
   return std::make_shared<const detail::request_origin>(std::move(origin));
 }
 
+/// Returns the unknown outcome that stands for `rejection` after a write. Only a handler's
+/// rejection keeps its reason, which makes it final. Any other reason would promise that nothing
+/// has run.
+call_outcome after_write(call_outcome rejection) {
+  rejection.kind = outcome_kind::unknown;
+  if (is_rejection_after_write(rejection.kind, rejection.reason)) return rejection;
+  return {outcome_kind::unknown, message::Reason::NONE, std::move(rejection.text)};
+}
+
 }  // namespace
 
 actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
@@ -86,7 +95,7 @@ bool actor_request::mark_ended(const attempt_outcome& outcome) {
 }
 
 void actor_request::finish(attempt_outcome&& outcome, answer_source source) {
-  if (!mark_ended(outcome)) return;
+  if (fails_instead(outcome) || !mark_ended(outcome)) return;
   // This may be any thread, or the inside of a handler, so the proxy learns the outcome by a task.
   const auto proxy = std::move(proxy_);
   post(proxy, task{[proxy, attempt = attempt_, ended = std::move(outcome), source]() mutable {
@@ -96,7 +105,7 @@ void actor_request::finish(attempt_outcome&& outcome, answer_source source) {
 }
 
 void actor_request::finish_on_loop(attempt_outcome&& outcome) {
-  if (!mark_ended(outcome)) return;
+  if (fails_instead(outcome) || !mark_ended(outcome)) return;
   end_actor_request(proxy_, attempt_, std::move(outcome), source_);
   if (on_end_) on_end_();
 }
@@ -113,10 +122,10 @@ bool actor_request::end_by_expected_failure() {
         {outcome_kind::rejected, message::Reason::UNAVAILABLE, cut_rejection_text(refusal.what())});
   } catch (const inner_rejection& of_job) {
     refuse({outcome_kind::rejected, of_job.reason, of_job.what()});
-  } catch (const rejected&) {
-    // The program vouches for its own rejection. It may have undone what its calls have changed.
+  } catch (const rejected& own) {
     const auto cause = rejection_from_exception();
-    finish(call_outcome::rejected(cause.reason, cause.text, cause.code));
+    reject(call_outcome::rejected(cause.reason, cause.text, cause.code),
+           /*is_undone=*/dynamic_cast<const undone*>(&own) != nullptr);
   } catch (...) {
     return false;
   }
@@ -127,12 +136,49 @@ void actor_request::end_by_bug() {
   finish(call_outcome{outcome_kind::unknown, message::Reason::INTERNAL_ERROR, failed_actor_text});
 }
 
+void actor_request::reject(call_outcome cause, bool is_undone) {
+  // The program vouches for its undoing, but not for a call whose outcome it has not seen.
+  const bool may_have_written =
+      is_undone ? has_open_write() || (knows_of_write() && find_unchecked_failure())
+                : knows_of_write();
+  finish(may_have_written ? after_write(std::move(cause)) : std::move(cause));
+}
+
+void actor_request::expect_check(std::shared_ptr<detail::failed_call> failed) {
+  if (!is_open()) return;
+  const std::lock_guard lock{failed_calls_mutex_};
+  has_failed_calls_ = true;
+  std::erase_if(failed_calls_, [](const auto& each) { return each->is_checked.load(); });
+  // One failure is enough to end the request, so an endless loop need not keep them all.
+  constexpr std::size_t failed_calls_max = 64;
+  if (failed_calls_.size() < failed_calls_max) failed_calls_.push_back(std::move(failed));
+}
+
+std::shared_ptr<detail::failed_call> actor_request::find_unchecked_failure() {
+  const std::lock_guard lock{failed_calls_mutex_};
+  for (const auto& each : failed_calls_)
+    if (!each->is_checked) return each;
+  return nullptr;
+}
+
+bool actor_request::fails_instead(const attempt_outcome& outcome) {
+  if (!has_failed_calls_ || !is_open() || !outcome || outcome->kind != outcome_kind::done)
+    return false;
+  // The failure stays unchecked. Another request may have awaited the same call, and the line in
+  // the log tells the programmer why this one has failed.
+  const auto failed = find_unchecked_failure();
+  if (failed) pass_on(failed->outcome);
+  return failed != nullptr;
+}
+
 void actor_request::pass_on(const call_outcome& failed) {
   // Most reasons would be false of this instance. STOPPING, for example, would make the caller's
   // node forget the instance, and repeat the call.
   constexpr int service_unavailable = 503;
   auto own = call_outcome::rejected(failed.reason, failed.text, failed.code);
-  if (failed.kind != outcome_kind::rejected)
+  if (is_rejection_after_write(failed.kind, failed.reason))
+    own.kind = outcome_kind::unknown;
+  else if (failed.kind != outcome_kind::rejected)
     own = {outcome_kind::unknown,
            is_handler_bug(failed.reason) ? failed.reason : message::Reason::NONE, failed.text};
   else if (http_status_of(failed.kind, failed.reason) >= service_unavailable)
@@ -146,7 +192,7 @@ void actor_request::pass_on(const call_outcome& failed) {
 /// caller must not hear that nothing has happened, or it would try again, and take a second item.
 call_outcome actor_request::truthful(call_outcome failure) const {
   if (failure.kind != outcome_kind::rejected || !may_have_effects()) return failure;
-  return {outcome_kind::unknown, message::Reason::NONE, std::move(failure.text)};
+  return after_write(std::move(failure));
 }
 
 }  // namespace understudy

@@ -21,7 +21,9 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <vector>
 
 namespace understudy {
 
@@ -93,22 +95,30 @@ class actor_request final : public detail::running_request {
   /// Marks the request as possibly executed, and hands over its body, which a responder must not
   /// keep in memory. finish() calls `on_end`.
   request_body start(std::function<void()> on_end);
-  /// Reports `outcome` to the proxy, unless the request has already ended. Thread-safe.
+  /// Reports `outcome` to the proxy, unless the request has already ended. A reply gives way to a
+  /// failed call that the request's code has not checked. Thread-safe.
   void finish(attempt_outcome&& outcome) { finish(std::move(outcome), source_); }
   /// Like finish(), but saves a message. Call on the event loop, outside the handler.
   void finish_on_loop(attempt_outcome&& outcome);
   /// Ends the request with the rejection `cause`, or as unknown if that would not be true.
   void refuse(call_outcome cause) { finish(truthful(std::move(cause))); }
+  /// Like refuse(), for a rejection that the request's own code has chosen.
+  void reject(call_outcome cause, bool is_undone);
   /// Ends the request with the outcome `failed` of one of its calls.
   void pass_on(const call_outcome& failed);
 
   bool end_by_expected_failure() override;
   void end_by_bug() override;
+  void expect_check(std::shared_ptr<detail::failed_call> failed) override;
 
  private:
   enum class phase : unsigned char { unread, started, done, failed };
 
   call_outcome truthful(call_outcome failure) const;
+  /// Returns the first failure of expect_check() at which no code has looked, or null.
+  std::shared_ptr<detail::failed_call> find_unchecked_failure();
+  /// Returns true if `outcome` is a reply, and an unchecked failure has ended the request instead.
+  bool fails_instead(const attempt_outcome& outcome);
   void finish(attempt_outcome&& outcome, answer_source source);
   /// Returns false if the request has already ended.
   bool mark_ended(const attempt_outcome& outcome);
@@ -126,7 +136,10 @@ class actor_request final : public detail::running_request {
   std::function<void()> on_end_;
   std::atomic<phase> phase_{phase::unread};
   answer_source source_ = answer_source::host;  ///< Who would answer now.
+  std::atomic<bool> has_failed_calls_{false};   ///< Spares the usual request the lock.
   time_point arrived_at_;
+  std::mutex failed_calls_mutex_;
+  std::vector<std::shared_ptr<detail::failed_call>> failed_calls_;
 };
 
 /// Passes a request to the actor_host that runs the instance.

@@ -165,11 +165,12 @@ std::size_t actor_reply_bytes_max(const node_context& node) {
 
 /// Returns the function with which a responder completes `request`.
 deferred_reply make_deferred_reply(std::shared_ptr<actor_request> request, std::size_t bytes_max) {
-  return [request = std::move(request), bytes_max](bool is_done, std::string content,
+  return [request = std::move(request), bytes_max](response_kind kind, std::string content,
                                                    std::string code) {
-    if (!is_done)
-      return request->finish(call_outcome::rejected(message::Reason::FAILED,
-                                                    cut_rejection_text(content), std::move(code)));
+    if (kind != response_kind::reply)
+      return request->reject(call_outcome::rejected(message::Reason::FAILED,
+                                                    cut_rejection_text(content), std::move(code)),
+                             kind == response_kind::undone);
     if (content.size() > bytes_max)
       return request->finish(call_outcome{outcome_kind::unknown, message::Reason::OUT_OF_MEMORY,
                                           too_large_message(content.size(), bytes_max)});
@@ -251,6 +252,9 @@ class actor_host::handler_stack final : public coroutine_stack {
   using coroutine_stack::has_root_ended;
 
  private:
+  std::size_t earlier_reply_bytes_max() const override {
+    return actor_reply_bytes_max(host_.node());
+  }
   void on_cancelled() override {
     report_expiry(host_.node(), handler_.label);
     request_->finish(call_outcome{outcome_kind::unknown, message::Reason::TIMED_OUT,
@@ -469,6 +473,10 @@ class actor_host::lifecycle_stack final : public coroutine_stack {
   }
 
  private:
+  std::size_t earlier_reply_bytes_max() const override {
+    return actor_reply_bytes_max(host_.node());
+  }
+
   actor_host& host_;
   std::function<void()> on_end_;
 };

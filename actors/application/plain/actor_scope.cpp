@@ -5,6 +5,7 @@
 #include "runtime/node/crashes/parking.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <stdexcept>
 #include <utility>
 
@@ -20,7 +21,36 @@ call_outcome rejection_of_job(const std::exception_ptr& thrown) try {
   return {outcome_kind::rejected, message::Reason::UNAVAILABLE, cut_rejection_text(refusal.what())};
 }
 
+void log_unchecked_failure(const node_context& node, const std::string& actor,
+                           const std::string& call, const call_outcome& failed) {
+  auto unchecked = node.metrics->make_counter(
+      "understudy_unchecked_failures_total",
+      "Failed calls and jobs of plain actors whose outcome no code has checked",
+      {{"actor", actor}, {"call", call}});
+  unchecked.add();
+  // Clients could flood the log, so it gets a line only when the total reaches a power of two.
+  if (const auto total = static_cast<std::uint64_t>(unchecked.value()); std::has_single_bit(total))
+    node.ports.log->write(
+        severity::warning, "unchecked_failure",
+        {{"actor", actor},
+         {"call", call},
+         {"total", total},
+         {"reason", entities::shortened(failed.text)},
+         {"advice", "check done() of the result, or pass the failure on with reply()"}});
+}
+
 }  // namespace
+
+actor_scope::actor_scope(node_actor& host, const receiver_info& receiver,
+                         std::function<bool()> may_act)
+    : host_(host), receiver_(receiver), may_act_(std::move(may_act)) {
+  // The handle of a call may outlive the actor, and even the node.
+  lifetime_.log_unchecked_failure = [weak = std::weak_ptr{host.shared_node()},
+                                     name = receiver.name](const std::string& call,
+                                                           const call_outcome& failed) {
+    if (const auto context = weak.lock()) log_unchecked_failure(*context, name, call, failed);
+  };
+}
 
 template <class Cancel>
 shared_function<void()> actor_scope::canceller(const char* what, Cancel cancel) {

@@ -33,10 +33,7 @@ class actor_scope {
  public:
   /// `host` must own this object, and must run tasks. `receiver` must outlive this object.
   /// `may_act` returns false once the actor must start nothing more.
-  actor_scope(node_actor& host, const receiver_info& receiver, std::function<bool()> may_act)
-      : host_(host), receiver_(receiver), may_act_(std::move(may_act)) {
-    lifetime_.poisons_results = host.node().is_simulated();
-  }
+  actor_scope(node_actor& host, const receiver_info& receiver, std::function<bool()> may_act);
   ~actor_scope() { close(); }
 
   /// Receives `done` if the job has run, and otherwise its rejection.

@@ -14,6 +14,7 @@
 #include "actors/client/gateway_client.hpp"
 #include "actors/client/late_reply.hpp"
 #include "runtime/core/calls/actor_options.hpp"
+#include "runtime/core/calls/coroutine_stack.hpp"
 #include "runtime/core/calls/invocation.hpp"
 #include "runtime/core/users/idempotency_key.hpp"
 #include "runtime/entity/builtin_requests.hpp"
@@ -255,6 +256,8 @@ actor_transport::~actor_transport() = default;
 
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
   auto state = std::make_shared<detail::call_state>();
+  if (const auto* actor = detail::running_actor)
+    state->report_unchecked_failure(actor->log_unchecked_failure, &request);
   // The callback continues the current request, so that a crash in it counts against that request.
   outcome_handler callback = continue_current_work(
       host_.node(), [state](call_outcome&& result) { state->complete(std::move(result)); });

@@ -148,9 +148,10 @@ detail::call_transport& actor::transport() {
 std::shared_ptr<detail::call_state> actor::submit_job(kj::Function<void(std::stop_token)> work,
                                                       bool observes_stop) {
   auto state = std::make_shared<detail::call_state>();
-  scope_for_callback("run_job()")
-      .run_job(std::move(work), observes_stop,
-               [state](call_outcome ended) { state->complete(std::move(ended)); });
+  auto& own = scope_for_callback("run_job()");
+  state->report_unchecked_failure(lifetime_->log_unchecked_failure, /*request=*/nullptr);
+  own.run_job(std::move(work), observes_stop,
+              [state](call_outcome ended) { state->complete(std::move(ended)); });
   // Only the program knows what a job changes.
   state->belong_to_current_request(/*may_write=*/false);
   return state;

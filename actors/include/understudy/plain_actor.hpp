@@ -146,7 +146,7 @@ class job_result : call_result<no_reply> {
       : call_result(std::move(state)), slot_(std::move(slot)) {}
 
   using call_result::await_ready, call_result::completed, call_result::done,
-      call_result::error_message, call_result::rejected;
+      call_result::error_message, call_result::rejected, call_result::resumed_by_stack;
 
   /// Returns what the job has returned. The reference is valid while any copy of this handle
   /// exists. A coroutine keeps the value at least until it ends, or until that `co_await` runs
@@ -186,7 +186,7 @@ class [[nodiscard(
   explicit timer_awaiter(std::shared_ptr<detail::call_state> state)
       : call_result(std::move(state)) {}
 
-  using call_result::await_ready, call_result::await_suspend;
+  using call_result::await_ready, call_result::await_suspend, call_result::resumed_by_stack;
   /// @internal See call_result::await_ready().
   void await_resume() const {}
 };
@@ -200,7 +200,8 @@ class monitor_handle : call_result<no_reply> {
                  shared_function<void()> cancel)
       : call_result(std::move(state)), end_(std::move(end)), cancel_(std::move(cancel)) {}
 
-  using call_result::await_ready, call_result::await_suspend, call_result::completed;
+  using call_result::await_ready, call_result::await_suspend, call_result::completed,
+      call_result::resumed_by_stack;
 
   /// Calls `f(const instance_end&)` in the actor when the monitor completes, or at once if it has
   /// completed. Does not call `f` if the monitor is cancelled, or if the actor ends first.
@@ -233,7 +234,8 @@ class monitor_handle : call_result<no_reply> {
 /// most once, and each actor's in order. The send of an entity arrives at least once.
 ///
 /// If a handler, or a callback of its calls, jobs and timers, throws `rejected` or `unavailable`,
-/// or does not catch a `call_failure`, only its request fails. Any other exception is an internal
+/// or does not catch a `call_failure`, only its request fails. After a call that may have written,
+/// the outcome is unknown, unless the exception is `undone`. Any other exception is an internal
 /// error with an unknown outcome. It terminates the actor, and the node starts a new object after a
 /// backoff of at most 5 s. So does each exception in code that serves no request. A coroutine whose
 /// request has timed out gets one more `request_timeout_ms`, and then ends at a suspension.
@@ -301,8 +303,6 @@ class actor : public understudy::caller, public detail::open_to_all {
   /// name is empty for a visitor, for the program itself, and outside any request. A call acts for
   /// this caller only with the option `{.on_behalf_of = caller()}`, where an empty name counts as a
   /// visitor.
-  /// @warning An awaitable of your own, such as a lock, may resume a coroutine inside another
-  ///   request, whose caller then shows. Copy the result before such a `co_await`.
   principal caller() const;
   /// If an entity has sent the request that this code serves, returns the id that all attempts of
   /// that send share, like effect::id(). Returns an empty string for a call. See caller() for where

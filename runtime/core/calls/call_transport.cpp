@@ -68,6 +68,18 @@ std::string checked_error_code(std::string code) {
                               "'.'; pass the text first, and the code second"};
 }
 
+failed_call::~failed_call() {
+  // An accepted request goes on, and has not failed.
+  if (report && !is_checked && outcome.kind != outcome_kind::accepted) report(name, outcome);
+}
+
+bool request_link::is_current() const {
+  const auto* scope = request_scope::innermost;
+  if (scope == nullptr) return request_.expired() && !origin_;
+  return scope->request == lock() && scope->origin == origin_ &&
+         scope->follows_timer == follows_timer_;
+}
+
 void request_link::run(kj::FunctionParam<void()> code) const {
   const auto on_behalf = enter();
   if (!on_behalf.request) return code();
@@ -91,38 +103,56 @@ void request_link::run_callback(kj::FunctionParam<void()> callback) const {
   });
 }
 
+void call_state::report_unchecked_failure(const failure_reporter& report,
+                                          const call_request* request) {
+  report_ = report;
+  if (request == nullptr) return;
+  receiver_class_ = request->to.receiver_class;
+  if (request->type_id != 0) type_ = request->type;
+}
+
+/// Returns a name such as "Add to counter". It has no key, and so can label a metric.
+std::string call_state::name() const {
+  if (!receiver_class_) return "a job";
+  const auto receiver = *receiver_class_ != nullptr ? class_name(*receiver_class_) : "a service";
+  if (!type_) return "a read of " + receiver;
+  return type_->getShortDisplayName().cStr() + (" to " + receiver);
+}
+
 void call_state::complete(call_outcome&& result) {
   std::unique_lock lock{mutex_};
   if (is_complete_) return;
   // result() reads the outcome without the lock, so store it before setting the flag.
   result_.emplace(std::move(result));
+  if (result_->kind != outcome_kind::done)
+    failure_.reset(new failed_call{report_ ? name() : "", *result_, report_});
   is_complete_ = true;
-  if (const auto request = started_by_.lock())
-    request->end_operation(may_write_ && result_->kind != outcome_kind::rejected);
+  if (const auto request = started_by_.lock()) request->end_operation(may_write_, result_->kind);
 
   // Run the callbacks without the lock, because they usually read this call's reply.
   const auto first = std::move(first_);
   const auto further = std::move(further_);
   lock.unlock();
   completed_.notify_all();
-  if (first.callback) first.run();
-  for (const auto& each : further) each.run();
+  if (first.callback) run(first);
+  for (const auto& each : further) run(each);
 }
 
 void call_state::belong_to_current_request(bool may_write) {
   if (request_scope::innermost == nullptr || !request_scope::innermost->request) return;
   auto& request = *request_scope::innermost->request;
-  request.begin_operation();
+  request.begin_operation(may_write);
 
   const std::lock_guard lock{mutex_};
-  if (is_complete_)
-    return request.end_operation(may_write && result_->kind != outcome_kind::rejected);
+  if (is_complete_) return request.end_operation(may_write, result_->kind);
   started_by_ = request_link::current();
   may_write_ = may_write;
 }
 
-void call_state::continuation::run() const {
-  request.run_callback([this] { callback(); });
+void call_state::run(const continuation& next) const {
+  if (failure_)
+    if (const auto request = next.request.lock()) request->expect_check(failure_);
+  next.request.run_callback([&] { next.callback(); });
 }
 
 void call_state::add_callback(shared_function<void()> callback) {
@@ -131,7 +161,11 @@ void call_state::add_callback(shared_function<void()> callback) {
 
 bool call_state::add_callback_if_pending(shared_function<void()>& callback) {
   const std::lock_guard lock{mutex_};
-  if (is_complete_) return false;
+  if (is_complete_) {
+    if (const auto request = failure_ ? request_scope::current() : nullptr)
+      request->expect_check(failure_);
+    return false;
+  }
   auto& added = first_.callback ? further_.emplace_back() : first_;
   added = {std::move(callback), request_link::current()};
   return true;
@@ -159,22 +193,19 @@ void call_state::wait() {
 const call_outcome& call_state::result() const {
   // Never destroyed, because another thread may still ask while the process exits.
   static const auto& pending = *new call_outcome{};
-  return is_complete_ ? *result_ : pending;
+  if (!is_complete_) return pending;
+  if (failure_) failure_->is_checked = true;
+  return *result_;
 }
 
 capnp::AnyPointer::Reader call_state::reply() {
   if (!is_complete_) throw std::logic_error{"the call is still pending: it has no reply"};
-  if (result_->kind != outcome_kind::done) throw call_failure{*result_};
+  if (result_->kind != outcome_kind::done) throw call_failure{result()};
 
   const std::lock_guard lock{mutex_};  // The first getRoot() initializes the reader.
   if (!reader_) reader_.emplace(as_words(result_->reply), record_reader_options());
+  is_opened_.store(true, std::memory_order_relaxed);
   return reader_->getRoot<capnp::AnyPointer>();
-}
-
-bool call_state::poison() {
-  // Without a reader, nothing refers to the reply.
-  if (reader_) poison_bytes(result_->reply.data(), result_->reply.size());
-  return reader_.has_value();
 }
 
 void watch_state::settle() {

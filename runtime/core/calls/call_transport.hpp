@@ -29,6 +29,21 @@
 
 namespace understudy::detail {
 
+/// Receives the name of a call and its outcome, if that is a failure at which no code has looked.
+/// Must not throw, and may run on any thread.
+using failure_reporter = shared_function<void(const std::string& call, const call_outcome&)>;
+
+/// The outcome of a call that is not done. Like the exception of a future in Seastar, it reports
+/// itself when its last owner ends, unless some code has looked at it.
+struct failed_call {
+  ~failed_call();
+
+  std::string name;
+  call_outcome outcome;
+  failure_reporter report;  ///< May be empty.
+  std::atomic<bool> is_checked{false};
+};
+
 /// A request to a plain actor, as its code sees it (see actor_request). It passes from its handler
 /// to the callbacks of the calls, jobs and timers that the handler starts, and on to theirs. It
 /// does not pass to watches.
@@ -42,16 +57,25 @@ class running_request {
   /// Ends the request for good, because its code has thrown an exception that fails the actor.
   virtual void end_by_bug() = 0;
 
-  /// Notes that the request has started a call, a job or a pause.
-  void begin_operation() { ++open_operations_; }
-  void end_operation(bool may_have_written) {
-    if (may_have_written) may_have_written_ = true;
+  /// Notes that the request's code goes on after `failed`, and so must look at it before it
+  /// replies.
+  virtual void expect_check(std::shared_ptr<failed_call> failed) = 0;
+
+  /// Notes that the request has started a call, a job or another wait.
+  void begin_operation(bool may_write) {
+    ++open_operations_;
+    if (may_write) ++open_writes_;
+  }
+  void end_operation(bool may_write, outcome_kind how) {
+    if (may_write && how != outcome_kind::rejected) may_have_written_ = true;
+    if (may_write) --open_writes_;
     --open_operations_;
   }
-  /// Notes that the request's code may run where its calls are not counted.
-  void lose_track() { may_have_written_ = true; }
-  /// Returns true if the request cannot be reported as "not executed". Even an open read counts,
-  /// because the code that waits for it may go on to write.
+  bool has_open_write() const { return open_writes_ > 0; }
+  /// Returns true if the request has made a call that is neither rejected nor a read.
+  bool knows_of_write() const { return has_open_write() || may_have_written_; }
+  /// Like knows_of_write(), for a failure that the request's code has not chosen. Even an open read
+  /// counts, because the code that waits for it may go on to write.
   bool may_have_effects() const { return open_operations_ > 0 || may_have_written_; }
 
  protected:
@@ -59,6 +83,7 @@ class running_request {
 
  private:
   std::atomic<unsigned> open_operations_{0};
+  std::atomic<unsigned> open_writes_{0};
   std::atomic<bool> may_have_written_{false};
 };
 
@@ -116,6 +141,8 @@ class request_link {
   }
 
   std::shared_ptr<running_request> lock() const { return request_.lock(); }
+  /// Returns true if enter() would change nothing.
+  bool is_current() const;
   /// Makes this thread run for the request, while the result exists.
   request_scope enter() const { return request_scope{lock(), origin_, follows_timer_}; }
   /// Runs `code` for the request. An exception ends the request, and goes on to fail the actor.
@@ -199,6 +226,9 @@ class call_state final : public result_memory {
   explicit call_state(std::function<void(call_state&)> waiter = {}) : waiter_(std::move(waiter)) {}
   ~call_state() noexcept override {}  // NOLINT: that of `reader_` is declared to throw.
 
+  /// Has `report` told if the call fails, and no code looks at the outcome. Call before the call
+  /// can complete. `request` is null for a job.
+  void report_unchecked_failure(const failure_reporter& report, const call_request* request);
   /// Stores the outcome and runs the callbacks. Does nothing if the call is already complete.
   void complete(call_outcome&& result);
   void complete(const call_outcome& result) { complete(call_outcome{result}); }
@@ -217,20 +247,25 @@ class call_state final : public result_memory {
   void block();
 
   bool is_complete() const { return is_complete_; }
-  /// Returns the outcome, or default values while the call is pending.
+  /// Returns the outcome, which then counts as checked, or default values while the call is
+  /// pending.
   const call_outcome& result() const;
   /// Returns the root of the reply. Throws as call_result::reply() does.
   capnp::AnyPointer::Reader reply();
 
-  std::size_t size_bytes() const override { return sizeof *this + result().reply.size(); }
-  bool poison() override;
+  std::size_t size_bytes() const override {
+    return sizeof *this + (is_complete_ ? result_->reply.size() : 0);
+  }
+  bool is_opened_reply() const override { return is_opened_.load(std::memory_order_relaxed); }
 
  private:
   struct continuation {
     shared_function<void()> callback;
     request_link request;  ///< On whose behalf `callback` runs.
-    void run() const;
   };
+
+  std::string name() const;
+  void run(const continuation& next) const;
 
   std::function<void(call_state&)> waiter_;
   std::mutex mutex_;
@@ -240,7 +275,13 @@ class call_state final : public result_memory {
   std::vector<continuation> further_;
   request_link started_by_;
   bool may_write_ = false;
+  std::atomic<bool> is_opened_{false};  ///< Set with `reader_`, and read without the lock.
+  // These three are set by report_unchecked_failure().
+  failure_reporter report_;
+  std::optional<const char*> receiver_class_;  ///< See call_address. None for a job.
+  std::optional<capnp::StructSchema> type_;    ///< None for the read of a state.
   std::optional<call_outcome> result_;
+  std::shared_ptr<failed_call> failure_;  ///< Set with `result_`, unless the call is done.
   /// Reads `result_.reply`, from the first reply() on.
   std::optional<capnp::FlatArrayMessageReader> reader_;
 };

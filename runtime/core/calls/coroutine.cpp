@@ -78,6 +78,28 @@ bool coroutine_promise::await_call(call_state& call, std::coroutine_handle<> own
   return false;
 }
 
+std::coroutine_handle<> coroutine_promise::begin_foreign_wait(std::coroutine_handle<> own) {
+  if (const auto request = stack_->request_.lock()) {
+    request->begin_operation(/*may_write=*/false);
+    is_in_foreign_wait_ = true;
+  }
+  const auto resume = [](frame_relay* relay) {
+    const auto [promise, frame] = relay->target;
+    // The tail call keeps a loop over the application's own tasks from growing the thread's stack.
+    if (promise->stack_->request_.is_current()) return frame.resume();
+    promise->stack_->resume_for_request(frame);
+  };
+  const auto destroy = [](frame_relay* relay) { relay->target.handle.destroy(); };
+  relay_ = {resume, destroy, {this, own}};
+  return std::coroutine_handle<>::from_address(&relay_);
+}
+
+void coroutine_promise::end_foreign_wait() {
+  if (!std::exchange(is_in_foreign_wait_, false)) return;
+  if (const auto request = stack_->request_.lock())
+    request->end_operation(/*may_write=*/false, outcome_kind::done);
+}
+
 void coroutine_promise::keep_awaited_result() {
   release_results(awaited_.site);
   keep_result(awaited_.site, std::move(awaited_.memory));

@@ -23,6 +23,13 @@ namespace understudy {
 
 namespace detail {
 
+/// @internal True if `T` is a `coroutine`.
+template <class T>
+constexpr bool is_coroutine = false;
+/// @internal See the primary template.
+template <class Value>
+constexpr bool is_coroutine<coroutine<Value>> = true;
+
 /// @internal Identifies one `co_await` expression in a function. Several of them may share a line,
 ///   and inside a macro even a column, but each has its own call of await_suspend(). That function
 ///   must therefore not be inlined, and passes its return address.
@@ -69,6 +76,38 @@ class coroutine_join {
   first_exception first_bug_;
 };
 
+/// @internal Owns and awaits one coroutine.
+template <class Value>
+class coroutine_awaiter;
+/// @internal Wraps an awaiter of the application.
+template <class Awaiter>
+class foreign_awaiter;
+
+/// @internal Returns the awaiter that `co_await awaitable` would use.
+template <class Awaitable>
+decltype(auto) awaiter_of(Awaitable&& awaitable) {
+  if constexpr (requires { std::declval<Awaitable>().operator co_await(); })
+    return std::forward<Awaitable>(awaitable).operator co_await();
+  else if constexpr (requires { operator co_await(std::declval<Awaitable>()); })
+    return operator co_await(std::forward<Awaitable>(awaitable));
+  else
+    return std::forward<Awaitable>(awaitable);
+}
+/// @internal The type of that awaiter, which may be a reference.
+template <class Awaitable>
+using awaiter_type = decltype(awaiter_of(std::declval<Awaitable>()));
+
+/// @internal True for a handle of Understudy, which resumes a frame through its stack.
+template <class Awaitable>
+concept resumes_by_stack = !is_coroutine<std::remove_cvref_t<Awaitable>> && requires {
+  typename std::remove_cvref_t<awaiter_type<Awaitable>>::resumed_by_stack;
+};
+
+/// @internal True for an awaitable of the application.
+template <class Awaitable>
+concept foreign_awaitable =
+    !is_coroutine<std::remove_cvref_t<Awaitable>> && !resumes_by_stack<Awaitable>;
+
 /// @internal What the promises of all `coroutine` types share.
 class coroutine_promise {
  public:
@@ -90,11 +129,32 @@ class coroutine_promise {
   /// @internal Keeps the exception for the awaiting coroutine. A root passes it to its stack.
   void unhandled_exception();
 
+  /// @internal Takes `helper` by value, which refuses a variable.
+  template <class Value>
+  coroutine_awaiter<Value> await_transform(coroutine<Value> helper) {
+    return coroutine_awaiter<Value>{helper};
+  }
+  /// @internal Leaves a call, a job, a pause or a monitor as it is.
+  template <resumes_by_stack Awaitable>
+  Awaitable&& await_transform(Awaitable&& own) {
+    return std::forward<Awaitable>(own);
+  }
+  /// @internal Makes an awaitable of the application resume this coroutine for its own request.
+  template <foreign_awaitable Awaitable>
+  auto await_transform(Awaitable&& foreign) {
+    return foreign_awaiter<awaiter_type<Awaitable>>{*this, std::forward<Awaitable>(foreign)};
+  }
+  /// @internal Counts a wait of `own`, the frame of this promise, as an open operation of its
+  ///   request. Returns the handle by which an awaiter of the application resumes the frame.
+  std::coroutine_handle<> begin_foreign_wait(std::coroutine_handle<> own);
+  /// @internal Ends that operation, if it is open.
+  void end_foreign_wait();
+
   /// @internal Continues `own`, the frame of this promise, when `call` completes, and keeps
   ///   `result` from then on. Returns false if the call is complete already.
   bool await_call(call_state& call, std::coroutine_handle<> own, await_site site,
                   std::shared_ptr<result_memory> result);
-  /// @internal Releases what the expression `site` has returned before.
+  /// @internal Passes what the expression `site` has returned before on to the stack.
   void release_results(await_site site);
   /// @internal Keeps `result` until release_results() for `site`, or the end of this coroutine.
   void keep_result(await_site site, std::shared_ptr<result_memory> result);
@@ -109,14 +169,60 @@ class coroutine_promise {
     std::size_t bytes = 0;
   };
 
+  /// Stands in for the frame. Suppose that ann's request unlocks a mutex, which resumes the
+  /// coroutine of bob's request. Without the relay, bob's code would run with ann as its caller.
+  ///
+  /// A coroutine_handle calls the two functions at the start of a frame, in the ABI that GCC and
+  /// Clang share, and on which std::noop_coroutine() rests. A real coroutine would need an
+  /// allocation, and nobody could free it after an exception has left resume().
+  struct frame_relay {
+    void (*resume)(frame_relay*) = nullptr;
+    void (*destroy)(frame_relay*) = nullptr;
+    coroutine_frame target;
+  };
+
   /// Replaces the previous result of the awaited call's expression, once that call is complete.
   void keep_awaited_result();
   std::coroutine_handle<> on_end() noexcept;
 
   coroutine_stack* stack_ = nullptr;
   coroutine_join* join_ = nullptr;  ///< Null for a root.
+  frame_relay relay_;
+  bool is_in_foreign_wait_ = false;
   kept_result awaited_;
   std::vector<kept_result> kept_results_;
+};
+
+template <class Awaiter>
+class foreign_awaiter {
+  static_assert(
+      requires(Awaiter & awaiter) { awaiter.await_ready(); },
+      "co_await needs an awaiter, or an operator co_await in its operand's class or namespace");
+
+ public:
+  /// @internal Refers to `awaitable`, which lives until the end of the `co_await` expression.
+  template <class Awaitable>
+  foreign_awaiter(coroutine_promise& awaiting, Awaitable&& awaitable)
+      : awaiting_(awaiting), awaiter_(awaiter_of(std::forward<Awaitable>(awaitable))) {}
+  foreign_awaiter(const foreign_awaiter&) = delete;
+  /// @internal Ends the wait also if await_suspend() has thrown.
+  ~foreign_awaiter() { awaiting_.end_foreign_wait(); }
+
+  /// @internal Asks the awaiter.
+  bool await_ready() { return static_cast<bool>(awaiter_.await_ready()); }
+  /// @internal Gives the awaiter the relay in place of `frame`.
+  auto await_suspend(std::coroutine_handle<> frame) {
+    return awaiter_.await_suspend(awaiting_.begin_foreign_wait(frame));
+  }
+  /// @internal Returns the awaiter's result.
+  decltype(auto) await_resume() {
+    awaiting_.end_foreign_wait();
+    return awaiter_.await_resume();
+  }
+
+ private:
+  coroutine_promise& awaiting_;
+  Awaiter awaiter_;
 };
 
 /// @internal The type in which a coroutine keeps its `Value`. A Reader needs an owner, because its
@@ -200,7 +306,6 @@ void for_each_owner(const std::tuple<Values...>& values, const F& f) {
   std::apply([&](const auto&... each) { (for_each_owner(each, f), ...); }, values);
 }
 
-/// @internal Owns and awaits one coroutine.
 template <class Value>
 class coroutine_awaiter : public std::suspend_always {
  public:
@@ -277,7 +382,7 @@ class [[nodiscard(
     if (frame_) frame_.destroy();
   }
 
-  /// Lets another `coroutine` await `helper`.
+  /// @internal Explains why only another `coroutine` can await `helper`.
   friend detail::coroutine_awaiter<Value> operator co_await(coroutine helper) {
     return detail::coroutine_awaiter<Value>{helper};
   }
@@ -289,13 +394,6 @@ class [[nodiscard(
 };
 
 namespace detail {
-
-/// @internal True if `T` is a `coroutine`.
-template <class T>
-constexpr bool is_coroutine = false;
-/// @internal See the primary template.
-template <class Value>
-constexpr bool is_coroutine<coroutine<Value>> = true;
 
 /// @internal True if `Function` takes the `Arguments` as temporaries, and returns a `coroutine`.
 template <class Function, class... Arguments>

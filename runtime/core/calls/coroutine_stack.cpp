@@ -73,8 +73,6 @@ bool coroutine_stack::end_if_cancelled() {
 bool coroutine_stack::resume_on_completion(call_state& call, coroutine_frame waiting) {
   const auto pending = std::make_shared<resumption>(weak_from_this(), waiting);
   shared_function<void()> callback = [pending] { pending->run(); };
-  // An awaitable of the application may have resumed the frame within the code of another request.
-  const auto on_behalf = request_.enter();
   --busy_frames_;
   if (call.add_callback_if_pending(callback)) return true;
 
@@ -91,19 +89,21 @@ void coroutine_stack::resume(std::coroutine_handle<> frame) {
   std::unique_lock lock{part_mutex_, std::defer_lock};
   if (actor_ == nullptr) lock.lock();
   ++busy_frames_;
-  run_part([&] {
-    try {
-      frame.resume();
-    } catch (...) {
-      // A coroutine whose exception has left resume() never reaches its end, so clean up here.
-      destroy_frames();
-      throw;
-    }
-  });
+  run_part([&] { resume_or_destroy(frame); });
+}
 
-  // A frame now waits for an awaitable of the application, which resumes it without telling us.
-  if (actor_ != nullptr && root_ && busy_frames_ > 0)
-    if (const auto request = request_.lock()) request->lose_track();
+// Like a callback, so that a rejection ends this request, and not the one that has resumed it.
+void coroutine_stack::resume_for_request(std::coroutine_handle<> frame) {
+  const auto keep_alive = shared_from_this();
+  request_.run_callback([&] { resume_or_destroy(frame); });
+}
+
+void coroutine_stack::resume_or_destroy(std::coroutine_handle<> frame) try {
+  frame.resume();
+} catch (...) {
+  // A coroutine whose exception has left resume() never reaches its end, so clean up here.
+  destroy_frames();
+  throw;
 }
 
 void coroutine_stack::on_root_exception() {
@@ -122,19 +122,25 @@ void coroutine_stack::charge(std::size_t bytes) {
   if (actor_ != nullptr) actor_->coroutine_bytes += bytes;
 }
 
-void coroutine_stack::release_result(std::shared_ptr<result_memory> result, std::size_t bytes) {
-  if (actor_ == nullptr) return;
-  actor_->coroutine_bytes -= bytes;
-  if (!actor_->poisons_results || result.use_count() > 1 || !result->poison()) return;
+void coroutine_stack::discharge(std::size_t bytes) {
+  if (actor_ != nullptr) actor_->coroutine_bytes -= bytes;
+}
 
-  // Any size will do that holds the results of a test's loop, and that an endless loop can afford.
-  constexpr std::size_t quarantine_bytes_max = 1u << 20;
-  while (quarantined_bytes_ > quarantine_bytes_max) {
-    quarantined_bytes_ -= quarantine_.front()->size_bytes();
-    quarantine_.pop_front();
+void coroutine_stack::release_result(std::shared_ptr<result_memory> result, std::size_t bytes) {
+  if (!root_ || !result->is_opened_reply()) return discharge(bytes);
+
+  const std::lock_guard lock{earlier_replies_mutex_};
+  earlier_replies_.emplace_back(std::move(result), bytes);
+  earlier_reply_bytes_ += bytes;
+  // A few replies stay whatever their size, so that a loop can compare a page with the previous.
+  constexpr std::size_t earlier_replies_min = 4;
+  while (earlier_replies_.size() > earlier_replies_min &&
+         earlier_reply_bytes_ > earlier_reply_bytes_max()) {
+    const auto oldest_bytes = earlier_replies_.front().second;
+    earlier_reply_bytes_ -= oldest_bytes;
+    discharge(oldest_bytes);
+    earlier_replies_.pop_front();
   }
-  quarantined_bytes_ += result->size_bytes();
-  quarantine_.push_back(std::move(result));
 }
 
 void coroutine_stack::destroy_frames() {
@@ -143,6 +149,9 @@ void coroutine_stack::destroy_frames() {
   on_actor_end_.reset();
   const auto root = std::exchange(root_, {});
   if (root) root.destroy();
+  if (earlier_replies_.empty()) return;
+  discharge(std::exchange(earlier_reply_bytes_, 0));
+  earlier_replies_.clear();
 }
 
 }  // namespace understudy::detail

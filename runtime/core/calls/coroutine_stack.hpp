@@ -33,7 +33,7 @@ struct actor_lifetime {
   std::stop_source end;  ///< Is stopped when the actor ends.
   /// The memory that the coroutines keep: the results of `co_await`, and the handlers' requests.
   std::atomic<std::size_t> coroutine_bytes{0};
-  bool poisons_results = false;  ///< True in tests. See result_memory::poison().
+  failure_reporter log_unchecked_failure;
 };
 
 /// The plain actor whose code this thread is running, or null.
@@ -63,6 +63,9 @@ class coroutine_stack : public std::enable_shared_from_this<coroutine_stack> {
   virtual void run_part(kj::FunctionParam<void()> part) { part(); }
   /// Is called once cancel() has taken effect.
   virtual void on_cancelled() {}
+  /// Returns how much memory the stack spends on earlier replies. See release_result(). The default
+  /// serves spawn(), where each of thousands of connections may run an endless loop.
+  virtual std::size_t earlier_reply_bytes_max() const { return 256u << 10; }
   bool has_root_ended() const { return has_root_ended_; }
 
  private:
@@ -78,10 +81,16 @@ class coroutine_stack : public std::enable_shared_from_this<coroutine_stack> {
   /// Is called by the root at its end. Destroys the root's frame.
   void on_root_end() noexcept;
   void charge(std::size_t bytes);
-  /// Drops a result for which charge() has counted `bytes`.
+  void discharge(std::size_t bytes);
+  /// Takes over a result for which charge() has counted `bytes`, once its `co_await` has returned
+  /// again or its frame has ended. C++ cannot keep a loop from collecting the Readers of replies,
+  /// so an opened reply stays until the stack ends, or until later ones exceed the limit.
   void release_result(std::shared_ptr<result_memory> result, std::size_t bytes);
 
   void resume(std::coroutine_handle<> frame);
+  /// Continues `frame` for an awaitable of the application, on any thread.
+  void resume_for_request(std::coroutine_handle<> frame);
+  void resume_or_destroy(std::coroutine_handle<> frame);
   /// Returns true if it has ended the stack.
   bool end_if_cancelled();
   void destroy_frames();
@@ -96,9 +105,11 @@ class coroutine_stack : public std::enable_shared_from_this<coroutine_stack> {
   actor_lifetime* actor_ = nullptr;  ///< Null outside a plain actor.
   std::optional<std::stop_callback<std::function<void()>>> on_actor_end_;
   std::recursive_mutex part_mutex_;  ///< Only outside a plain actor.
-  /// Poisoned results stay allocated for a while, or the next reply would take their place.
-  std::list<std::shared_ptr<result_memory>> quarantine_;
-  std::size_t quarantined_bytes_ = 0;
+  /// Guards the next two members, because an application's awaitable may end a frame on any thread.
+  std::mutex earlier_replies_mutex_;
+  /// Each with its charged bytes, the oldest first.
+  std::list<std::pair<std::shared_ptr<result_memory>, std::size_t>> earlier_replies_;
+  std::size_t earlier_reply_bytes_ = 0;
 };
 
 }  // namespace detail

@@ -110,9 +110,11 @@ struct answer_input {
   std::string_view error_code = {};
 };
 
+/// How a responder ends its request. See understudy::undone.
+enum class response_kind : unsigned char { reply, rejection, undone };
 /// Completes a request of a plain actor, with a serialized reply, or with the text and the code of
 /// a rejection.
-using deferred_reply = std::function<void(bool is_done, std::string content, std::string code)>;
+using deferred_reply = std::function<void(response_kind, std::string content, std::string code)>;
 
 /// The state of an entity during one run of a handler.
 class staged_state {

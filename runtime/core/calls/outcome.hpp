@@ -21,7 +21,8 @@ enum class outcome_kind {
   /// The request was certainly not executed. A read-only request that times out is also rejected,
   /// because the request changed nothing and can be sent again.
   rejected,
-  /// The request may or may not have been executed, usually after a timeout.
+  /// The request may or may not have been executed, usually after a timeout. A plain actor that
+  /// rejects a request after a write has this outcome too.
   unknown,
   /// An entity has executed the request and keeps it open, but has not replied within the timeout.
   /// Only a call of an entity's handler with a `responder` can end so.
@@ -35,6 +36,13 @@ enum class outcome_kind {
 constexpr bool is_handler_rejection(message::Reason reason) {
   return reason == message::Reason::FAILED || reason == message::Reason::FORBIDDEN ||
          reason == message::Reason::UNPROCESSABLE;
+}
+
+/// Returns true if a plain actor has rejected the request after a write. The outcome is unknown,
+/// and has the text and the code of the rejection. Another attempt would only repeat the write.
+constexpr bool is_rejection_after_write(outcome_kind kind, message::Reason reason) {
+  return kind == outcome_kind::unknown &&
+         (reason == message::Reason::FAILED || reason == message::Reason::FORBIDDEN);
 }
 
 /// Returns true if the handler has a bug, which a retry at another node would meet as well.

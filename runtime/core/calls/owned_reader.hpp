@@ -23,14 +23,8 @@ class result_memory {
 
   /// @internal Returns the bytes that the result holds, for the memory account.
   virtual std::size_t size_bytes() const = 0;
-  /// @internal Makes each further use of the result fail. Only tests do this, and only to a result
-  /// that nobody owns any more. Returns false if the result is not of a kind that can be poisoned.
-  virtual bool poison() { return false; }
-
- protected:
-  /// @internal Overwrites memory with a pattern that is neither a plausible number nor a valid
-  /// pointer of Cap'n Proto. Under AddressSanitizer, reading it is an error.
-  static void poison_bytes(const void* bytes, std::size_t size);
+  /// @internal Returns true if this is a message to which a Reader may refer.
+  virtual bool is_opened_reply() const { return false; }
 };
 
 /// @internal The message into which an owned_reader copies a struct.
@@ -42,11 +36,7 @@ struct copied_message final : result_memory {
     return sizeof *this + message.sizeInWords() * sizeof(capnp::word);
   }
   /// @internal See result_memory.
-  bool poison() override {
-    for (const auto each : message.getSegmentsForOutput())
-      poison_bytes(each.begin(), each.asBytes().size());
-    return true;
-  }
+  bool is_opened_reply() const override { return true; }
 
   mutable capnp::MallocMessageBuilder message{64};  ///< Its sizeInWords() is not const.
 };

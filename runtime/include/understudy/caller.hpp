@@ -48,6 +48,11 @@ bool await_call(call_state& call, std::coroutine_handle<Promise> suspended, awai
 /// A handle to the future outcome of one call: done, rejected (certainly not executed), unknown,
 /// or accepted (still open). All copies refer to the same call, and the call continues if all
 /// copies are destroyed. A coroutine can `co_await` the handle.
+///
+/// Each function that tells the outcome *checks* it, which completed() and wait() do not. If a
+/// request to a plain actor has awaited a failed call, or has given it a callback, and replies
+/// without a check, the request fails as it would by reply(). Any other failure that is never
+/// checked goes to the node's log, or to `client_options::on_error`.
 template <class Reply>
 class call_result {
  public:
@@ -76,10 +81,10 @@ class call_result {
   /// Returns true if the request may or may not have been executed.
   bool unknown() const { return outcome() == outcome_kind::unknown; }
   /// Returns why the call is rejected or unknown. FAILED and FORBIDDEN mean that the handler threw
-  /// `rejected` or `forbidden`, UNAVAILABLE that it threw `unavailable`, and INTERNAL_ERROR that it
-  /// threw another exception. A retry cannot help after UNPROCESSABLE (a limit, or no handler), or
-  /// after FORGOTTEN: the service no longer has the outcome of an earlier attempt under the same
-  /// idempotency key.
+  /// `rejected` or `forbidden` (after a write, if the call is unknown), UNAVAILABLE that it threw
+  /// `unavailable`, and INTERNAL_ERROR that it threw another exception. A retry cannot help after
+  /// UNPROCESSABLE (a limit, or no handler), or after FORGOTTEN: the service no longer has the
+  /// outcome of an earlier attempt under the same idempotency key.
   message::Reason reason() const { return result().reason; }
   /// Returns the explanation of an outcome other than done.
   std::string error_message() const { return result().text; }
@@ -136,6 +141,8 @@ class call_result {
     return *this;
   }
 
+  /// @internal See detail::resumes_by_stack.
+  using resumed_by_stack = void;
   /// @internal With the next two functions, makes `co_await` return this handle once the call has
   ///   completed. The coroutine resumes where a callback of then() would run.
   bool await_ready() const { return false; }
@@ -170,9 +177,11 @@ template <class Function, class... Arguments>
 constexpr bool check_spawn() {
   static_assert(!is_coroutine<Function>,
                 "spawn() takes the function and its arguments apart, as in spawn(&T::work, name)");
+  // A capture by reference is as large as `this`, but takes away the closure's standard layout.
   constexpr bool captures_at_most_this =
       !std::is_class_v<Function> ||
-      (sizeof(Function) <= sizeof(void*) && std::is_trivially_copyable_v<Function>);
+      (sizeof(Function) <= sizeof(void*) && std::is_trivially_copyable_v<Function> &&
+       std::is_standard_layout_v<Function>);
   static_assert(captures_at_most_this || is_coroutine<Function>,
                 "a spawned lambda captures only `this`: pass the other values as arguments, as in "
                 "spawn([this](std::string name) -> understudy::coroutine<> {...}, name)");

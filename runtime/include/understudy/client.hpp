@@ -39,8 +39,9 @@ struct client_options {
   /// tls.key. The default is UNDERSTUDY_TLS, or else the ca.crt of a node in the configuration
   /// file.
   std::string tls_directory = {};
-  /// Receives the errors that belong to no call: an exception from a callback, and the reason why a
-  /// watch is refused. Runs on the client's thread. The default prints the error to stderr.
+  /// Receives the errors that no other code sees: a failed call whose outcome was never checked, an
+  /// exception from a callback, and the reason why a watch is refused. Runs on the client's thread.
+  /// The default prints the error to stderr.
   shared_function<void(const std::string& error)> on_error = {};
 };
 

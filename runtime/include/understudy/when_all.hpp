@@ -30,8 +30,12 @@ joined_value<Value> take_joined_value(coroutine<Value>& helper) {
 /// @internal Awaits several coroutines, whose owners must outlive it.
 class helpers_awaiter : public std::suspend_always {
  public:
-  /// @internal `frames` must outlive this object too.
-  explicit helpers_awaiter(std::span<const coroutine_frame> frames) : frames_(frames) {}
+  /// @internal See resumes_by_stack.
+  using resumed_by_stack = void;
+
+  /// @internal `join` and `frames` must outlive this object too, which GCC 12 copies.
+  helpers_awaiter(coroutine_join& join, std::span<const coroutine_frame> frames)
+      : frames_(frames), join_(join) {}
 
   /// @internal Starts the coroutines. Returns false if all have ended without waiting.
   template <class Promise>
@@ -43,7 +47,7 @@ class helpers_awaiter : public std::suspend_always {
 
  private:
   std::span<const coroutine_frame> frames_;
-  coroutine_join join_;
+  coroutine_join& join_;
 };
 
 /// @internal Implements when_all() for a range.
@@ -52,7 +56,8 @@ auto await_each(std::vector<coroutine<Value>> helpers) -> coroutine<
     std::conditional_t<std::is_void_v<Value>, void, std::vector<joined_value<Value>>>> {
   std::vector<coroutine_frame> frames;
   for (auto& each : helpers) frames.push_back(coroutine_access::frame_of(each));
-  co_await helpers_awaiter{frames};
+  coroutine_join join;
+  co_await helpers_awaiter{join, frames};
 
   if constexpr (!std::is_void_v<Value>) {
     std::vector<joined_value<Value>> values;
@@ -75,7 +80,8 @@ template <class... Values>
 coroutine<std::tuple<detail::joined_value<Values>...>> when_all(coroutine<Values>... helpers) {
   const std::array<detail::coroutine_frame, sizeof...(Values)> frames{
       detail::coroutine_access::frame_of(helpers)...};
-  co_await detail::helpers_awaiter{frames};
+  detail::coroutine_join join;
+  co_await detail::helpers_awaiter{join, frames};
   co_return std::tuple<detail::joined_value<Values>...>{detail::take_joined_value(helpers)...};
 }
 

@@ -17,10 +17,12 @@ TEST(CallerOfAnActor, OutlastsTheReplyInCallbacksAndCoroutines) {
     lone.it.as(name);
     lone.run([](puppet& self) {
       self.after(1s, [&self] { self.run_job([] {}).then([&self](auto) { log_caller(self); }); });
-      self.spawn([&self]() -> us::coroutine<> {
-        co_await self.after(2s);
-        log_caller(self);
-      });
+      self.spawn(
+          [](puppet& own) -> us::coroutine<> {
+            co_await own.after(2s);
+            log_caller(own);
+          },
+          self);
     });
     lone.it.advance(1ms);
   }

@@ -14,6 +14,7 @@
 #include <gmock/gmock.h>
 
 #include <fstream>
+#include <future>
 #include <regex>
 #include <thread>
 
@@ -39,15 +40,25 @@ constexpr auto all_endings = std::to_array<ending>({
     {Ending::REPLY, "It replies"},
     {Ending::REJECT, "It throws `us::rejected`", "no way", "asked_for"},
     {Ending::FORBID, "It throws `us::forbidden`", "not you"},
+    {Ending::REJECT_BESIDE_READ, "It throws `us::rejected`", "no way", "asked_for"},
+    {Ending::UNDO, "It throws `us::rejected`", "taken back", "undone"},
+    {Ending::UNDO_BY_RESPONDER, "It throws `us::rejected`", "taken back", "undone"},
+    {Ending::REJECT_AFTER_WRITE, "It ends in one of the ways above", "no way", "asked_for"},
+    {Ending::REJECT_BESIDE_WRITE, "It ends in one of the ways above", "no way", "asked_for"},
+    {Ending::FORBID_AFTER_WRITE, "It ends in one of the ways above", "not you"},
+    {Ending::RESPOND_AFTER_WRITE, "It ends in one of the ways above", "no way", "asked_for"},
+    {Ending::PASS_REJECTION_AFTER_ITS_WRITE, "It passes on a call that is unknown", "no way",
+     "asked_for"},
+    {Ending::IGNORE_REJECTION, "It passes on a rejection", "sold out", "out_of_stock"},
     {Ending::UNAVAILABLE, "It throws `us::unavailable`.", "no database"},
     {Ending::UNAVAILABLE_IN_JOB, "It throws `us::unavailable`.", "no database"},
     {Ending::PASS_REJECTION, "It passes on a rejection", "sold out", "out_of_stock"},
     {Ending::PASS_UNAVAILABLE, "It passes on a call that is unavailable", "stocktaking"},
     {Ending::PASS_BUG, "It passes on an entity's internal error", "internal error"},
     {Ending::PASS_UNKNOWN, "It passes on a call that is unknown", "dropped the request"},
-    {Ending::UNAVAILABLE_AFTER_WRITE, "It throws `us::unavailable`, or passes", "no database"},
-    {Ending::UNAVAILABLE_BESIDE_CALL, "It throws `us::unavailable`, or passes", "no database"},
-    {Ending::PASS_AFTER_WRITE, "It throws `us::unavailable`, or passes", "sold out"},
+    {Ending::UNAVAILABLE_AFTER_WRITE, "It ends in one of the ways above", "no database"},
+    {Ending::UNAVAILABLE_BESIDE_CALL, "It ends in one of the ways above", "no database"},
+    {Ending::PASS_AFTER_WRITE, "It ends in one of the ways above", "sold out", "out_of_stock"},
     {Ending::DROP_RESPONDER, "It drops its responder", "dropped the request"},
     {Ending::THROW, "It throws anything else", "has the cause"},
     {Ending::THROW_IN_JOB, "It throws anything else", "has the cause"},
@@ -95,6 +106,7 @@ struct shelf : us::entity<Add> {
     edit().setAmount(read().getAmount() + 1);
     switch (request.getHow()) {
       case Ending::PASS_REJECTION:
+      case Ending::IGNORE_REJECTION:
       case Ending::PASS_AFTER_WRITE: throw us::rejected{"sold out", "out_of_stock"};
       case Ending::PASS_UNAVAILABLE: throw us::unavailable{"stocktaking"};
       case Ending::PASS_BUG: throw std::runtime_error{"on purpose"};
@@ -108,6 +120,14 @@ const us::ref<shelf> top_shelf{"top"};
 struct mute : us::actor {
   using requests = us::list<End>;
   void on(End::Reader, us::responder<us::no_reply>) {}
+};
+
+struct fickle : us::actor {
+  using requests = us::list<End>;
+  us::coroutine<> on(End::Reader) {
+    co_await call<End>(top_shelf);
+    throw us::rejected{"no way", "asked_for"};
+  }
 };
 
 auto end_by(Ending how) {
@@ -125,13 +145,16 @@ class ender : public us::actor {
   us::coroutine<> on(End::Reader request, client caller) {
     const auto how = request.getHow();
     co_await call_first(how);
+    if (how == Ending::IGNORE_REJECTION) co_await call<End>(top_shelf, end_by(how));
     if (const auto failing = call_to_fail(how)) (void)(co_await *failing).reply();
     end(how, caller);
   }
   void on(EndInCallback::Reader request, client caller) {
     const auto how = request.getHow();
     call_first(how).then([this, how, caller](const auto&) {
-      if (const auto failing = call_to_fail(how))
+      if (how == Ending::IGNORE_REJECTION)
+        call<End>(top_shelf, end_by(how)).then([caller](const auto&) { caller.reply(); });
+      else if (const auto failing = call_to_fail(how))
         failing->then([caller](const auto& failed) { caller.reply(failed.reply()); });
       else
         end(how, caller);
@@ -142,8 +165,16 @@ class ender : public us::actor {
  private:
   us::call_result<us::no_reply> call_first(Ending how) {
     ++handler_runs;
-    const bool writes = how == Ending::UNAVAILABLE_AFTER_WRITE || how == Ending::PASS_AFTER_WRITE;
-    return writes ? call<End>(top_shelf) : call<Locate>(top_shelf);
+    switch (how) {
+      case Ending::UNAVAILABLE_AFTER_WRITE:
+      case Ending::PASS_AFTER_WRITE:
+      case Ending::REJECT_AFTER_WRITE:
+      case Ending::FORBID_AFTER_WRITE:
+      case Ending::RESPOND_AFTER_WRITE:
+      case Ending::UNDO:
+      case Ending::UNDO_BY_RESPONDER: return call<End>(top_shelf);
+      default: return call<Locate>(top_shelf);
+    }
   }
 
   std::optional<us::call_result<us::no_reply>> call_to_fail(Ending how) {
@@ -153,14 +184,22 @@ class ender : public us::actor {
       case Ending::PASS_BUG:
       case Ending::PASS_AFTER_WRITE: return call<End>(top_shelf, end_by(how));
       case Ending::PASS_UNKNOWN: return call<End>(us::ref<mute>{});
+      case Ending::PASS_REJECTION_AFTER_ITS_WRITE: return call<End>(us::ref<fickle>{});
       default: return std::nullopt;
     }
   }
 
   void end(Ending how, const client& caller) {
     switch (how) {
-      case Ending::REJECT: throw us::rejected{"no way", "asked_for"};
-      case Ending::FORBID: throw us::forbidden{"not you"};
+      case Ending::REJECT_BESIDE_WRITE: call<End>(top_shelf); [[fallthrough]];
+      case Ending::REJECT_BESIDE_READ: call<Locate>(top_shelf); [[fallthrough]];
+      case Ending::REJECT:
+      case Ending::REJECT_AFTER_WRITE: throw us::rejected{"no way", "asked_for"};
+      case Ending::RESPOND_AFTER_WRITE: return caller.reject("no way", "asked_for");
+      case Ending::FORBID:
+      case Ending::FORBID_AFTER_WRITE: throw us::forbidden{"not you"};
+      case Ending::UNDO: throw us::undone{"taken back", "undone"};
+      case Ending::UNDO_BY_RESPONDER: return caller.reject(us::undone{"taken back", "undone"});
       case Ending::UNAVAILABLE_BESIDE_CALL: call<Locate>(top_shelf); [[fallthrough]];
       case Ending::UNAVAILABLE:
       case Ending::UNAVAILABLE_AFTER_WRITE: throw us::unavailable{"no database"};
@@ -222,12 +261,13 @@ struct caf_caller : us::caf_actor<void(End), void(EndInCallback)> {
 };
 
 us::app endings_app() {
-  return {.name = "endings",
-          .services = {us::service{"shop"}.add<shelf>("shelf").last_write_wins<Add>()},
-          .actors = {us::on_each_node<mute>("mute"), us::on_each_node<pool>("pool"),
-                     us::on_each_node<idempotent_pool>("idempotent"),
-                     us::on_one_node<singleton>("singleton"), caf_caller<pool>::define("to-pool"),
-                     caf_caller<singleton>::define("to-singleton")}};
+  return {
+      .name = "endings",
+      .services = {us::service{"shop"}.add<shelf>("shelf").last_write_wins<Add>()},
+      .actors = {us::on_each_node<mute>("mute"), us::on_each_node<fickle>("fickle"),
+                 us::on_each_node<pool>("pool"), us::on_each_node<idempotent_pool>("idempotent"),
+                 us::on_one_node<singleton>("singleton"), caf_caller<pool>::define("to-pool"),
+                 caf_caller<singleton>::define("to-singleton")}};
 }
 
 // -- The callers
@@ -340,8 +380,9 @@ TEST_F(EndingsInACluster, EjectNoInstanceForAFailureThatItPassesOn) {
       cluster.client_at("a").call<End>(us::ref<pool>{}, end_by(how)).wait();
     return cluster.world().timeline().count("instance_ejected actor=pool");
   };
-  for (const auto how : {Ending::PASS_REJECTION, Ending::PASS_UNAVAILABLE, Ending::PASS_BUG,
-                         Ending::PASS_UNKNOWN, Ending::PASS_AFTER_WRITE})
+  for (const auto how :
+       {Ending::PASS_REJECTION, Ending::PASS_UNAVAILABLE, Ending::PASS_BUG, Ending::PASS_UNKNOWN,
+        Ending::PASS_AFTER_WRITE, Ending::REJECT_AFTER_WRITE})
     EXPECT_EQ(ejections_by(how), 0u) << kj::str(how).cStr();
   EXPECT_GT(ejections_by(Ending::UNAVAILABLE), 0u);
 }
@@ -438,6 +479,16 @@ TEST_F(EndingsOnARealNode, IsAliveAndUnreadyAndReportsWhileItDrains) {
   EXPECT_THAT(get("/api/v1/status"),
               testing::ContainsRegex(R"(^200 .*"stopping_since_ms":"?[1-9])"));
   EXPECT_THAT(get("/api/v1/cluster"), testing::ContainsRegex(R"(^200 .*"reachable":true)"));
+}
+
+TEST_F(EndingsOnARealNode, ReachOnErrorOfTheClientIfNoCodeChecksThem) {
+  std::promise<std::string> reported;
+  const auto report = [&](const std::string& error) { reported.set_value(error); };
+  auto client = us::client::from_addresses({fmt::format("127.0.0.1:{}", ports[1])},
+                                           {.timeout = 60s, .on_error = report});
+  EXPECT_TRUE(client.call<End>(us::ref<pool>{}, end_by(Ending::FORBID)).wait().rejected());
+  client.call<End>(us::ref<pool>{}, end_by(Ending::REJECT)).wait();
+  EXPECT_THAT(reported.get_future().get(), testing::MatchesRegex("End to pool has failed.*no way"));
 }
 
 TEST_F(EndingsOnARealNode, ReachTheClient) {

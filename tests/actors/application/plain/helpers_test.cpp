@@ -28,7 +28,7 @@ using scene = std::function<us::coroutine<>(performer&)>;
 /// Runs the test's coroutine as the handler of Locate.
 struct performer : us::actor {
   using requests = us::list<Locate>;
-  using actor::after, actor::run_job;
+  using actor::after, actor::caller, actor::run_job;
   explicit performer(scene* shared) : script(*shared) {}
 
   us::coroutine<> on(Locate::Reader) { co_await script(*this); }
@@ -154,25 +154,27 @@ TEST_F(Helpers, KeepTheResultOfEachExpressionOfALineOrAMacro) {
 #undef NODE_OF
 }
 
-#ifndef __SANITIZE_ADDRESS__  // The sanitizer would end the test at the first use.
-us::coroutine<> collect_readers(performer& self) {
-  std::vector<Location::Reader> of_calls, of_helpers;
-  for (const int number : {1, 2}) {
-    of_calls.push_back((co_await self.look_up(number)).reply());
-    of_helpers.push_back(co_await self.fetch(number));
-  }
-  for (const auto& each : {of_calls, of_helpers}) {
-    EXPECT_EQ(each[0].getEpoch(), 0xdbdb'dbdb'dbdb'dbdb);
-    EXPECT_THROW(each[0].getNode(), kj::Exception);
-    EXPECT_EQ(each[1].getNode(), "place 2");
-  }
+us::coroutine<> add_reader(performer& self, int number, std::vector<Location::Reader>& to) {
+  to.push_back((co_await self.look_up(number)).reply());
 }
 
-TEST_F(Helpers, PoisonTheEarlierResultsOfALoop) {
+us::coroutine<> collect_readers(performer& self) {
+  std::vector<Location::Reader> of_calls, of_helpers, of_ended_helpers;
+  for (int number = 0; number < 20; ++number) {
+    of_calls.push_back((co_await self.look_up(number)).reply());
+    of_helpers.push_back(co_await self.fetch(number));
+    co_await add_reader(self, number, of_ended_helpers);
+  }
+  for (const auto& each : {of_calls, of_helpers, of_ended_helpers})
+    for (std::size_t i = 0; i < each.size(); ++i)
+      EXPECT_EQ(each[i].getNode().cStr(), "place " + std::to_string(i));
+}
+
+TEST_F(Helpers, KeepTheEarlierRepliesOfALoop) {
   expect_done(collect_readers);
 }
 
-TEST(HelpersInACluster, PoisonTheEarlierResultsOfALoop) {
+TEST(HelpersInACluster, KeepTheEarlierRepliesOfALoop) {
   scene script = collect_readers;
   us::simulated_cluster cluster{
       {.seed = us::test_seed()}, us::app_factory{[&] {
@@ -183,18 +185,23 @@ TEST(HelpersInACluster, PoisonTheEarlierResultsOfALoop) {
   cluster.advance(3s);
   EXPECT_TRUE(cluster.client_at("a").call<Locate>(us::ref<performer>{"a"}).wait().done());
 }
-#endif
 
-TEST_F(Helpers, PoisonNoResultThatHasAnOwner) {
+TEST_F(Helpers, KeepOnlyTheLastLargeRepliesOfASpawnedLoop) {
+  static constexpr std::size_t reply_bytes = 100'000;
+  padding.assign(reply_bytes, '.');
+  static constexpr auto loop = [](performer& self) -> us::coroutine<> {
+    for (int round = 0; round < 20; ++round) (void)(co_await self.look_up(round)).reply();
+    self.events.push_back(std::to_string(us::detail::running_actor->coroutine_bytes / reply_bytes));
+  };
   expect_done([](performer& self) -> us::coroutine<> {
-    std::vector<us::owned_reader<Location>> found;
-    for (int number = 0; number < 6; ++number)
-      found.push_back((co_await self.look_up(number)).reply());
-    EXPECT_EQ(found[0].getNode(), "place 0");
+    self.spawn(loop, self);
+    co_await self.after(1s);
+    EXPECT_LT(us::detail::running_actor->coroutine_bytes, reply_bytes);
   });
+  EXPECT_THAT(it->events, ElementsAre("5"));
 }
 
-TEST_F(Helpers, AreChargedForTheLatestResultOnly) {
+TEST_F(Helpers, KeepNoEarlierReplyThatWasNeverOpened) {
   constexpr std::size_t reply_bytes = 100'000;
   padding.assign(reply_bytes, '.');
   const auto called = start([&](performer& self) -> us::coroutine<> {
@@ -285,7 +292,7 @@ TEST_F(Helpers, RunOnAfterTheirTimeWhileAnotherWaitsForTheirLock) {
   EXPECT_THAT(it->events, ElementsAre("10"));
 }
 
-TEST_F(Helpers, ClaimNothingAboutCallsAfterAnAwaitableOfTheProgram) {
+TEST_F(Helpers, CountTheCallsAfterAnAwaitableOfTheProgram) {
   own_mutex mutex;
   const auto write_and_fail = [&](performer& self) -> us::coroutine<> {
     auto& lock = mutex;
@@ -302,6 +309,73 @@ TEST_F(Helpers, ClaimNothingAboutCallsAfterAnAwaitableOfTheProgram) {
   EXPECT_TRUE(first.wait().unknown());
   EXPECT_TRUE(second.wait().unknown());
   EXPECT_EQ(second.error_message(), "too late");
+}
+
+TEST_F(Helpers, KeepTheirCallerAndTheirRejectionAfterAnAwaitableOfTheProgram) {
+  own_mutex mutex;
+  script = [&](performer& self) -> us::coroutine<> {
+    co_await mutex;
+    const auto unlock = kj::defer([&] { mutex.unlock(); });
+    self.events.push_back(self.caller().name);
+    if (self.caller().name == "bob") throw us::unavailable{"not for bob"};
+    co_await self.call<Locate>(world_atlas);
+    co_await self.after(1s);
+  };
+  atlas_probe.on<Locate>([](const auto& asked) { asked.reply(); });
+  std::vector<us::call_result<us::no_reply>> calls;
+  for (const auto* name : {"ann", "bob", "cy"}) {
+    it.as(name);
+    calls.push_back(it.call<Locate>());
+  }
+  it.advance(3s);
+  EXPECT_THAT(it->events, ElementsAre("ann", "bob", "cy"));
+  EXPECT_TRUE(calls[0].done() && calls[1].rejected() && calls[2].done());
+}
+
+// -- Failures that no code checks
+
+TEST_F(Helpers, PassOnAFailureThatTheyHaveNotChecked) {
+  atlas_probe.on<Locate>([](const auto& asked) { asked.reject("closed", "late"); });
+  const auto ignored =
+      start([](performer& self) -> us::coroutine<> { co_await self.call<Locate>(world_atlas); });
+  EXPECT_TRUE(ignored.wait().rejected());
+  EXPECT_EQ(ignored.error_code(), "late");
+
+  expect_done([](performer& self) -> us::coroutine<> {
+    self.call<Locate>(world_atlas);
+    const auto checked_later = co_await self.call<Locate>(world_atlas);
+    co_await self.after(1s);
+    EXPECT_FALSE(checked_later.done());
+  });
+}
+
+TEST_F(Helpers, CannotClaimAnUndoingThatHasFailedUnchecked) {
+  atlas_probe.on<Locate>([count = 0](const auto& asked) mutable {
+    if (++count == 2) return asked.reject("closed");
+    asked.reply();
+  });
+  const auto called = start([](performer& self) -> us::coroutine<> {
+    co_await self.call<Locate>(world_atlas);
+    co_await self.call<Locate>(world_atlas);
+    throw us::undone{"taken back"};
+  });
+  EXPECT_TRUE(called.wait().unknown());
+}
+
+TEST(UncheckedFailure, IsLoggedAtADecreasingRate) {
+  puppet_cluster puppets;
+  const us::ref<puppet> nowhere{"no-such-node"};
+  const auto lines = [&] { return puppets.cluster.world().timeline().count("unchecked_failure"); };
+  for (int i = 0; i < 5; ++i)
+    puppets.run([&](puppet& self) {
+      self.call<Locate>(nowhere).then([](auto failed) { (void)failed.done(); });
+    });
+  puppets.cluster.advance(1s);
+  EXPECT_EQ(lines(), 0u);
+  for (int i = 0; i < 5; ++i)
+    EXPECT_TRUE(puppets.run([&](puppet& self) { self.call<Locate>(nowhere); }).done());
+  puppets.cluster.advance(1s);
+  EXPECT_EQ(lines(), 3u);
 }
 
 struct hasty : us::actor {

@@ -28,6 +28,15 @@ enum Ending {
   outliveActor @14;
   timeOut @15;
   unavailableInJob @16;
+  rejectAfterWrite @17;
+  forbidAfterWrite @18;
+  respondAfterWrite @19;
+  rejectBesideWrite @20;
+  rejectBesideRead @21;
+  undo @22;
+  undoByResponder @23;
+  passRejectionAfterItsWrite @24;
+  ignoreRejection @25;
 }
 struct End { how @0 :Ending; }
 struct EndInCallback { how @0 :Ending; }

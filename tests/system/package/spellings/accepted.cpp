@@ -154,13 +154,45 @@ struct speller : us::actor {
     while (stored.empty()) co_await after(1s);
     co_return stored;
   }
+  /// An awaiter of the program's own, which can be neither copied nor moved.
+  struct nap : std::suspend_always {
+    explicit nap(speller* own) : self(own), alive(own->member) {}
+    void await_suspend(std::coroutine_handle<> frame) const { self->after(500ms, frame); }
+    speller* self;
+    witness alive;
+  };
+  struct bedtime {
+    nap operator co_await() const { return nap{self}; }
+    speller* self;
+  };
+  struct decline : std::suspend_always {
+    bool await_suspend(std::coroutine_handle<>) const { return false; }
+  };
+  struct bounce : std::suspend_always {
+    auto await_suspend(std::coroutine_handle<> frame) const { return frame; }
+    std::string await_resume() const { return long_text; }
+  };
+  text await_own_awaitables(Play::Reader) {
+    co_await nap{this};
+    nap named{this};
+    co_await named;
+    co_await bedtime{this};
+    co_await decline{};
+    co_return co_await bounce{};
+  }
+  text collect_readers(Play::Reader) {
+    std::vector<Note::Reader> notes;
+    for (int i = 0; i < 6; ++i) notes.push_back((co_await call<Get>(diary)).reply());
+    co_return notes.front().getText();
+  }
   text forward(Play::Reader play) { return keep_reply(play); }
 
   static constexpr std::array scripts{
-      &speller::keep_reply,   &speller::keep_parts_of_replies, &speller::keep_value,
-      &speller::await_reader, &speller::catch_exception,       &speller::loop_without_waiting,
-      &speller::await_lambda, &speller::spawn_member,          &speller::spawn_lambda,
-      &speller::forward,      &speller::keep_two_of_one_line};
+      &speller::keep_reply,     &speller::keep_parts_of_replies, &speller::keep_value,
+      &speller::await_reader,   &speller::catch_exception,       &speller::loop_without_waiting,
+      &speller::await_lambda,   &speller::spawn_member,          &speller::spawn_lambda,
+      &speller::forward,        &speller::keep_two_of_one_line,  &speller::await_own_awaitables,
+      &speller::collect_readers};
   std::string member = long_text;
   std::string stored;
 };

@@ -39,6 +39,8 @@ struct careless : us::connection {
     // error: a spawned lambda captures only
     spawn([this, play]() -> us::coroutine<> { co_await greet(play); });
     int total = 0;
+    // error: a spawned lambda captures only
+    spawn([&total]() -> us::coroutine<> { co_return (void)++ total; });
     // error: needs std::ref
     spawn(&careless::count, total);
   }

@@ -21,6 +21,7 @@
 #include <caf/actor_system.hpp>
 #include <capnp/dynamic.h>
 
+#include <bit>
 #include <future>
 
 namespace understudy {
@@ -229,6 +230,11 @@ std::shared_ptr<detail::call_state> embedded_transport::start_call(detail::call_
         self->check_may_block();
         call.block();
       });
+  const auto report = [weak = weak_from_this()](const std::string& name,
+                                                const call_outcome& failed) {
+    if (const auto self = weak.lock()) self->log_unchecked_failure(name, failed);
+  };
+  state->report_unchecked_failure(report, &request);
   pending_call call{state,
                     request.to.key.size() + (request.body ? size_in_bytes(*request.body) : 0),
                     request.options.read_only, request.resume.value_or("")};
@@ -403,6 +409,17 @@ void embedded_transport::complete(numbered_outcomes& outcomes) {
   lock.unlock();
   for (const auto& each : ended)
     run_guarded([&] { each.first->complete(std::move(*each.second)); });
+}
+
+void embedded_transport::log_unchecked_failure(const std::string& call,
+                                               const call_outcome& failed) {
+  // A loop could flood the log, so it gets a line only when the total reaches a power of two.
+  const auto total = ++unchecked_failures_;
+  if (!std::has_single_bit(total)) return;
+  // The handle of a call may outlive the node's log, which a queued callback does not.
+  post_callback([this, line = call + " has failed, and no code has checked done() or reply() (" +
+                              std::to_string(total) +
+                              " such calls so far): " + failed.text] { log_error_(line); });
 }
 
 void embedded_transport::run_guarded(const std::function<void()>& callback) const try {

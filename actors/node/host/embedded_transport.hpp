@@ -66,12 +66,14 @@ class embedded_transport final : public detail::call_transport,
   void detach(std::unique_lock<std::mutex>& lock);
   void complete(numbered_outcomes& outcomes);
   void run_guarded(const std::function<void()>& callback) const;
+  void log_unchecked_failure(const std::string& call, const call_outcome& failed);
   void post_to_host(local_message message);
 
   const std::set<std::string> entity_classes_;
   const error_logger log_error_;
   std::atomic<std::thread::id> loop_thread_;
   std::atomic<std::thread::id> callback_thread_;
+  std::atomic<std::uint64_t> unchecked_failures_{0};
 
   std::mutex mutex_;  ///< Guards the members below. Never held during a callback.
   caf::actor host_;   ///< Null while the node takes no calls.

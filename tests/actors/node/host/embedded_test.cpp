@@ -433,6 +433,17 @@ TEST_F(EmbeddedNode, ReportsEachRefusedWatch) {
   EXPECT_EQ(reason, "the node has stopped");
 }
 
+TEST_F(EmbeddedNode, LogsAFailedCallThatNoCodeChecks) {
+  std::atomic<bool> is_logged = false;
+  auto options = options_of('a');
+  options.on_log = [&](auto, std::string_view line) {
+    if (line.find("no code has checked") != line.npos) is_logged = true;
+  };
+  const auto node = start_ready(options);
+  node->call<Item>(us::ref<adder>{"no-such-node"});
+  EXPECT_TRUE(eventually([&] { return is_logged.load(); }));
+}
+
 us::coroutine<> add_and_read(us::caller& cluster, std::promise<std::string>& result) {
   const auto sum = co_await cluster.call<Item>(us::ref<adder>{"a"});
   const auto state = co_await cluster.read(us::ref<tally>{"visits"});

@@ -374,7 +374,8 @@ def memory():
     limits = dict.fromkeys(NUMBERS, 'memory_max = "128MiB"')
     batch = [f"SETRANGE key{i % 200} 70000 x" for i in range(1000)]
     for pattern, (partitions, nodes, ms) in itertools.product(options.patterns or PATTERNS, [(64, "c", 10**8), (1, "abc", 3000)]):
-        with running("lan", pattern, partitions, node_settings=limits) as cluster, network.connect("a", "redis") as stream:
+        tables = "" if pattern == "leader-follower" else "[kv]\nallow_two_winners = true"
+        with running("lan", pattern, partitions, tables, limits) as cluster, network.connect("a", "redis") as stream:
             for node in nodes:
                 cluster.delay_syncs(node, ms)
             deadline = now() + (options.seconds or 20)

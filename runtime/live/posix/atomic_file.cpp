@@ -9,7 +9,35 @@
 
 namespace understudy {
 
-result<atomic_file> atomic_file::create(const std::string& path, std::optional<mode_t> mode) {
+namespace {
+
+/// Follows the symbolic links at the end of `path`, also to a file that does not exist yet.
+result<std::string> follow_links(const std::string& path) {
+  constexpr int links_max = 40;  // As in Linux.
+  std::filesystem::path current = path;
+  for (int count = 0; count < links_max; ++count) {
+    std::error_code is_no_link;
+    const auto target = std::filesystem::read_symlink(current, is_no_link);
+    if (is_no_link) return current.string();
+    current = current.parent_path() / target;
+  }
+  return posix_failure("write", path, ELOOP);
+}
+
+}  // namespace
+
+result<atomic_file> atomic_file::create(const std::string& name, std::optional<mode_t> mode) {
+  // The kernel refuses to follow a link that a stranger has planted in a shared directory, but lets
+  // anybody read it. So let the kernel try first.
+  struct stat previous {};
+  const bool exists = ::stat(name.c_str(), &previous) == 0;
+  if (!exists && errno != ENOENT) return posix_failure("write", name, errno);
+
+  // A rename would replace a link, and leave the file behind it unchanged.
+  const auto resolved = follow_links(name);
+  if (!resolved) return resolved.error();
+  const auto& path = *resolved;
+
   // A rename is atomic only within one file system, so the temporary file lies next to the target.
   auto temporary = path + ".partial-XXXXXX";
   owned_socket descriptor{::mkostemp(temporary.data(), O_CLOEXEC)};
@@ -17,8 +45,7 @@ result<atomic_file> atomic_file::create(const std::string& path, std::optional<m
   atomic_file created{path, std::move(temporary), std::move(descriptor)};
 
   // Keep the owner and the mode, so that a command run as root does not lock the node out.
-  struct stat previous {};
-  if (!mode && ::stat(path.c_str(), &previous) == 0) {
+  if (!mode && exists) {
     if (::fchown(created.file_.get(), previous.st_uid, previous.st_gid) != 0)
       return posix_failure("keep the owner of", path, errno);
     mode = previous.st_mode & 0777;

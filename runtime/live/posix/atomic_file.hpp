@@ -18,9 +18,9 @@ namespace understudy {
 
 class atomic_file {
  public:
-  /// Starts a new version of the file `path`, with the permissions `mode`. Without a mode, an
-  /// existing file keeps its owner and mode, and a new file is accessible only to its owner.
-  static result<atomic_file> create(const std::string& path, std::optional<mode_t> mode = {});
+  /// Starts a new version of the file to which `name` leads, with the permissions `mode`. Without
+  /// a mode, an existing file keeps its owner and mode, and a new one is only for its owner.
+  static result<atomic_file> create(const std::string& name, std::optional<mode_t> mode = {});
   atomic_file(atomic_file&&) noexcept = default;
   /// Deletes the temporary file, unless commit() has succeeded.
   ~atomic_file();

@@ -116,18 +116,28 @@ backup::transport admin_transport(const cluster_config& config, const std::strin
   return nodes;
 }
 
+/// Returns true if `path` is "-", or leads to the standard output, as /dev/stdout does.
+bool is_standard_output(const std::string& path) {
+  struct stat target {};
+  struct stat output {};
+  if (path == "-") return true;
+  if (::stat(path.c_str(), &target) != 0 || ::fstat(STDOUT_FILENO, &output) != 0) return false;
+  return target.st_dev == output.st_dev && target.st_ino == output.st_ino;
+}
+
 /// The target of a backup: a regular file that is replaced atomically, or a stream.
 class backup_target {
  public:
   status open(const std::string& path) {
     name_ = path == "-" ? "the standard output" : path;
     struct stat info {};
-    if (path == "-" && ::isatty(STDOUT_FILENO) == 1)
+    is_output_ = is_standard_output(path);
+    if (is_output_ && ::isatty(STDOUT_FILENO) == 1)
       return failure{errc::invalid_input,
-                     "--to -: redirect the standard output to a file or a pipe"};
-    if (path == "-" || (::stat(path.c_str(), &info) == 0 && !S_ISREG(info.st_mode))) {
-      stream_ = owned_socket{path == "-" ? ::dup(STDOUT_FILENO)
-                                         : ::open(path.c_str(), O_WRONLY | O_CLOEXEC)};
+                     "--to " + path + ": redirect the standard output to a file or a pipe"};
+    if (is_output_ || (::stat(path.c_str(), &info) == 0 && !S_ISREG(info.st_mode))) {
+      stream_ = owned_socket{is_output_ ? ::dup(STDOUT_FILENO)
+                                        : ::open(path.c_str(), O_WRONLY | O_CLOEXEC)};
       return stream_ ? status{done{}} : posix_failure("write", name_, errno);
     }
     auto created = atomic_file::create(path, 0600);
@@ -142,9 +152,12 @@ class backup_target {
   }
   status commit() { return file_ ? file_->commit() : status{done{}}; }
   const std::string& name() const { return name_; }
+  /// Returns where to print, so that no text ends up in the backup.
+  std::FILE* messages() const { return is_output_ ? stderr : stdout; }
 
  private:
   std::string name_;
+  bool is_output_ = false;
   std::optional<atomic_file> file_;
   owned_socket stream_;
 };
@@ -228,7 +241,7 @@ int run_backup_command(const cluster_config& config, const backup_command_option
                                       options.freeze ? "; " : "",
                                       options.freeze ? backup::frozen_cluster_advice : ""));
   print_backup_warnings((*report).content);
-  print_line(options.to == "-" ? stderr : stdout, "saved to {}: {}", target.name(),
+  print_line(target.messages(), "saved to {}: {}", target.name(),
              describe_backup((*report).content, (*report).size));
   if (options.freeze)
     print_line(stderr, "cluster {} is frozen; `backup --unfreeze` lets it continue", config.name);

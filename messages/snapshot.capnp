@@ -38,6 +38,20 @@ struct SnapshotRequest {
   appliedVector @0 :Data;  # The version vector of the entries that the sender has applied.
 }
 
+struct SavedKey {
+  # An idempotency key in a backup.
+  key @0 :UInt64;            # See scoped_idempotency_key().
+  fingerprint @1 :UInt64;    # See request_fingerprint().
+  reply @2 :Data;            # See kept_reply().
+  expiresMillis @3 :Int64;
+  temporarySeconds @4 :UInt16;  # See Request.temporaryKeySeconds.
+  lacksTopBit @5 :Bool;      # Leader-follower replication keeps only 63 bits of `key`.
+}
+
+struct SavedKeys {
+  keys @0 :List(SavedKey);
+}
+
 struct ImportRecords {
   # A built-in request of every service: one step of a restore or a freeze in one partition. See
   # runtime/service/import_records.hpp.
@@ -52,6 +66,7 @@ struct ImportRecords {
     finish @7 :Void;         # Erases the marker.
     freeze @8 :Void;         # Stores the marker of a frozen partition.
     unfreeze @9 :Void;       # Erases that marker.
+    rememberKey @10 :SavedKey;  # Changes no record. The replicas keep this key in place of the request's.
   }
 
   enum State {

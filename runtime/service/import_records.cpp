@@ -104,6 +104,9 @@ void import_records(record_view& records, capnp::AnyPointer::Reader body,
     case ImportRecords::WRITE:
       if (!is_same_attempt || marker->is_loaded()) throw rejected{superseded};
       return write_imported_records(records, text_of(request.getWrite()));
+    case ImportRecords::REMEMBER_KEY:
+      if (!is_same_attempt || marker->is_loaded()) throw rejected{superseded};
+      return;  // See imported_key() in idempotency_rules.cpp.
     case ImportRecords::SEAL:
       if (!is_same_attempt) throw rejected{superseded};
       return restore_marker{marker->backup_id, marker->attempt_id, restore_marker::phase::loaded}

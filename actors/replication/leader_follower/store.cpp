@@ -51,7 +51,8 @@ class store_records final : public committed_records {
 void replica_store::open_feed(const node_ptr& node, const group& spec) {
   if (feed) return;
   feed.emplace(node, spec.service.name(), spec.partition, spec.on_commit,
-               std::make_unique<store_records>(*this));
+               std::make_unique<store_records>(*this),
+               exported_keys{.table = &sessions.keys(), .lacks_top_bit = true});
   resume_feed();
 }
 
@@ -133,9 +134,8 @@ void replica_store::apply(const log_entry& entry) {
   // is that of the entry, so that all replicas agree.
   sessions.keys().expire(content.getCreatedMillis());
   for (auto mark : content.getSessions()) {
-    // The special session `all_keys_session` marks the restore of a backup. A backup holds the
-    // changes of earlier requests, but not their idempotency keys, so the known keys no longer
-    // apply.
+    // The special session `all_keys_session` marks the restore of a backup. The known keys do
+    // not apply to its records. The backup's own keys follow in later entries.
     if (mark.getSession() == all_keys_session.value)
       sessions.keys().forget_all(content.getCreatedMillis());
     else

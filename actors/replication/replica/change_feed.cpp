@@ -49,13 +49,15 @@ bool report_deletion(const node_context& node, std::string_view service, partiti
 }
 
 change_feed::change_feed(node_ptr node, std::string service, partition_id partition,
-                         commit_hook hook, std::unique_ptr<committed_records> records)
+                         commit_hook hook, std::unique_ptr<committed_records> records,
+                         exported_keys keys)
     : node_(std::move(node)),
       service_(std::move(service)),
       partition_(partition),
       observer_(node_->entity_host->commit_observer(service_)),
       hook_(std::move(hook)),
-      records_(std::move(records)) {}
+      records_(std::move(records)),
+      keys_(keys) {}
 
 void change_feed::before_change(std::string_view key) {
   if (const auto running = export_.lock()) running->before_change(*records_, key);
@@ -139,6 +141,9 @@ void change_feed::retry_hook() try {
 void change_feed::start_export(const std::shared_ptr<snapshot_export>& snapshot) {
   cancel_export("another backup has started");
   export_ = snapshot;
+
+  // The scan skips later keys. These would make a retry skip a write that the snapshot lacks.
+  if (keys_.table != nullptr) snapshot->next_keys = keys_.table->begin_scan();
 }
 
 result<std::string> change_feed::read_export(snapshot_export& snapshot) {
@@ -146,6 +151,12 @@ result<std::string> change_feed::read_export(snapshot_export& snapshot) {
   if (export_.lock().get() != &snapshot)
     snapshot.fail({errc::unreachable, "the replica has restarted during the backup; try again"});
   return snapshot.read_chunk(*records_);
+}
+
+result<std::string> change_feed::read_exported_keys(snapshot_export& snapshot) {
+  if (export_.lock().get() != &snapshot)
+    return failure{errc::unreachable, "the replica has restarted during the backup; try again"};
+  return snapshot.next_keys ? export_keys(keys_, snapshot.next_keys) : std::string{};
 }
 
 void change_feed::cancel_export(const std::string& reason) {

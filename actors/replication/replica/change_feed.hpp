@@ -12,6 +12,7 @@
 /// cannot handle.
 
 #include "actors/replication/replica/replica_interface.hpp"
+#include "actors/replication/replica/snapshots/key_export.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <memory>
@@ -25,9 +26,9 @@ class snapshot_export;
 
 class change_feed {
  public:
-  /// `hook` may be null. `records` must stay usable as long as the feed is not suspended.
+  /// `hook` may be null. `records` and `keys` must stay usable while the feed is not suspended.
   change_feed(node_ptr node, std::string service, partition_id partition, commit_hook hook,
-              std::unique_ptr<committed_records> records);
+              std::unique_ptr<committed_records> records, exported_keys keys = {});
   change_feed(change_feed&&) = delete;
 
   const committed_records& records() const { return *records_; }
@@ -56,6 +57,8 @@ class change_feed {
   /// Returns the next chunk of `snapshot`. Fails if this feed has not started the export, as after
   /// a restart of the replica. See snapshot_export::read_chunk() for the other errors.
   result<std::string> read_export(snapshot_export& snapshot);
+  /// Returns the next result of export_keys() for `snapshot`, or fails like read_export().
+  result<std::string> read_exported_keys(snapshot_export& snapshot);
 
  private:
   void report(bool is_reset, std::span<const record_change> changes);
@@ -75,6 +78,7 @@ class change_feed {
   /// Lets the timer of await_end_of_pause() find this feed. Null while there is no such timer.
   std::shared_ptr<change_feed*> timer_anchor_;
   std::unique_ptr<committed_records> records_;
+  exported_keys keys_;
   std::weak_ptr<snapshot_export> export_;
   bool suspended_ = true;
 };

@@ -420,7 +420,7 @@ void request_batch::record_idempotent_reply(std::uint64_t key, message::Request:
   const auto holder = share_id::of(request);
   const auto kind = request.getTemporaryKeySeconds() > 0 ? key_kind::temporary : key_kind::lasting;
   idempotent_outcome outcome{holder.number(), fingerprint_of(request),
-                             kept_reply(reply, holder, kind)};
+                             kept_reply(reply_for_retries(request, reply), holder, kind)};
 
   // If memory is short, a temporary key drops a large reply, and only prevents a second execution.
   const bool is_optional = kind == key_kind::temporary && is_large_reply(reply);

@@ -10,6 +10,7 @@
 #include <xxhash.h>
 
 #include "messages/entity.capnp.h"
+#include "messages/snapshot.capnp.h"
 
 namespace understudy {
 
@@ -17,6 +18,19 @@ namespace {
 
 bool calls_entity(message::Request::Reader request) {
   return request.getType() == capnp::typeId<message::Invoke>();
+}
+
+/// Returns the key of a backup, if `request` is the step of a restore that brings one.
+///
+/// Such a request stands in for the one that the original cluster has executed: it has that
+/// request's key, fingerprint and reply. Every pattern thus replicates the key like any other.
+std::optional<message::SavedKey::Reader> imported_key(message::Request::Reader request) try {
+  if (request.getType() != capnp::typeId<message::ImportRecords>()) return std::nullopt;
+  const auto step = request.getBody().getAs<message::ImportRecords>();
+  if (!step.isRememberKey()) return std::nullopt;
+  return step.getRememberKey();
+} catch (const kj::Exception&) {
+  return std::nullopt;  // The handler reports the malformed request.
 }
 
 /// Returns a copy of `request`, whose message::Invoke `edit` has changed.
@@ -42,6 +56,11 @@ std::string_view kept_reply(std::string_view reply, share_id holder, key_kind ki
   return fits ? reply : std::string_view{};
 }
 
+std::string_view reply_for_retries(message::Request::Reader request, std::string_view reply) {
+  const auto imported = imported_key(request);
+  return imported ? text_of(imported->getReply()) : reply;
+}
+
 key_kind kind_of_lasting_key(std::string_view reply, share_id holder) {
   const bool is_small = !is_large_reply(kept_reply(reply, holder, key_kind::lasting));
   return holder.end_user != 0 && is_small ? key_kind::small : key_kind::lasting;
@@ -50,6 +69,7 @@ key_kind kind_of_lasting_key(std::string_view reply, share_id holder) {
 std::uint64_t scoped_idempotency_key(const node_context& node, const service& target,
                                      message::Request::Reader request) {
   if (request.getIdempotencyKey() == 0) return 0;
+  if (const auto imported = imported_key(request)) return imported->getKey();
 
   // Each part of the scope is preceded by its length, so that no two scopes have the same bytes.
   std::string scope;
@@ -86,6 +106,7 @@ std::uint64_t scoped_idempotency_key(const node_context& node, const service& ta
 }
 
 std::uint64_t request_fingerprint(message::Request::Reader request) {
+  if (const auto imported = imported_key(request)) return imported->getFingerprint();
   const bool has_groups =
       calls_entity(request) &&
       request.getBody().getAs<message::Invoke>().getCaller().getGroups().size() > 0;

@@ -48,6 +48,10 @@ std::unique_ptr<capnp::MessageBuilder> make_late_reply_lookup(message::Request::
 /// therefore keep none. A temporary key is never refused because of large replies.
 std::string_view kept_reply(std::string_view reply, share_id holder, key_kind kind);
 
+/// Returns `reply`, the reply to `request`. For a key that a restore imports, returns the reply of
+/// the original cluster instead.
+std::string_view reply_for_retries(message::Request::Reader request, std::string_view reply);
+
 /// Returns true if a key with `reply` takes more than small_key_bytes_max.
 bool is_large_reply(std::string_view reply);
 

@@ -15,6 +15,7 @@
 #include <understudy/commit_hook.hpp>
 #include <understudy/error.hpp>
 
+#include "actors/replication/replica/requests/idempotency_table.hpp"
 #include "runtime/core/records/key_hash.hpp"
 
 #include <cstdint>
@@ -63,6 +64,9 @@ class snapshot_export {
   bool is_scanning() const { return !failure_ && !is_scanned(); }
   /// Returns the memory that the export uses, in bytes.
   std::size_t charged_bytes() const { return charged_bytes_; }
+
+  /// The idempotency keys that belong to the records and have not been read yet.
+  std::optional<idempotency_table::cursor> next_keys;
 
  private:
   using key_id = std::pair<std::uint32_t, std::uint64_t>;  ///< The slot and a salted hash.

@@ -50,6 +50,15 @@ struct ClusterView {
   schemas @13 :Data;
   fileHash @14 :UInt64;
   deletedServices @15 :List(DeletedService);
+  hold @16 :Hold;
+
+  struct Hold {
+    version @0 :UInt64;
+    work @1 :Text;
+    sinceMillis @2 :Int64;
+    isFrozen @3 :Bool;
+    epochMin @4 :UInt64;
+  }
 
   struct DeletedService {
     name @0 :Text;
@@ -204,6 +213,7 @@ struct ClusterCommand {
     addSchemas @16 :AddSchemas;
     nameDirectory @17 :UInt64;  # The id of the sender's data directory.
     deleteService @18 :Text;  # The name of a service that no node runs.
+    setHold @20 :ClusterView.Hold;  # Replaces the hold with the previous version.
   }
   awaitedServices @19 :List(Text);  # With `remove`: the services whose writes the node must first pass on.
 

@@ -285,6 +285,10 @@ struct OutboxRequest {
       failure @24 :Text;
       delayMillis @27 :UInt32;  # The time until the next attempt.
     }
+    extendLimits :group {    # Before a hold ends, see held_work.hpp. The reply has the next cursor.
+      sinceMillis @30 :Int64;
+      cursor @31 :Data;
+    }
   }
 }
 
@@ -303,6 +307,7 @@ struct OutboxReply {
   resumeAfter @9 :Text;      # listDeadLetters: if set, further dead letters follow this id.
   congestedJobs @10 :List(Data);  # fireTimers: the jobs that must wait for a backlog to shrink.
   hasCausedWork @11 :Bool;   # deliver: true if a handler has changed more than its state, as by a send.
+  cursor @12 :Data;          # extendLimits: empty if all limits are extended.
 }
 
 # -- Frames between nodes

@@ -17,6 +17,7 @@
 #include "runtime/entity/operations/inspection.hpp"
 #include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/speculation.hpp"
+#include "runtime/entity/work/held_work.hpp"
 #include "runtime/entity/work/inbox.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/context.hpp"
@@ -97,6 +98,7 @@ class outbox_operation {
         break;
       case OutboxRequest::PAUSE_DELIVERY: pause_delivery(request.getPauseDelivery()); break;
       case OutboxRequest::RESUME_DELIVERY: resume_delivery(request.getResumeDelivery()); break;
+      case OutboxRequest::EXTEND_LIMITS: extend_held_limits(request.getExtendLimits()); break;
       default: throw rejected{"this node does not know the outbox request; finish the upgrade"};
     }
 
@@ -386,6 +388,13 @@ class outbox_operation {
       return;
     }
     outbox_.erase(section::pause, pause_record_name);
+  }
+
+  void extend_held_limits(OutboxRequest::ExtendLimits::Reader request) {
+    const auto next =
+        extend_limits(outbox_, request.getSinceMillis(), text_of(request.getCursor()));
+    reply_.setCursor(data_of(next));
+    if (outbox_.written_bytes() == 0) view_.read_only();
   }
 
   /// Returns true while a backup pauses the delivery, and erases a pause that has expired. When the

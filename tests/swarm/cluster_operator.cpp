@@ -1,6 +1,7 @@
 #include "tests/swarm/cluster_operator.hpp"
 
 #include "actors/cluster/backup/backup_agent.hpp"
+#include "actors/cluster/backup/hold.hpp"
 #include "actors/cluster/backup/restore_backup.hpp"
 #include "actors/cluster/backup/take_backup.hpp"
 #include "actors/cluster/metadata/founder.hpp"
@@ -636,6 +637,11 @@ std::string cluster_operator::restore(const stored_backup& from) {
   return report ? "" : report.error().text;
 }
 
+std::string cluster_operator::resume() {
+  const auto outcome = backup::resume_cluster(backup_transport(), random_.next());
+  return outcome ? "" : outcome.error().text;
+}
+
 // -- The end of a run
 
 /// Stops the nodes that grow_file() has started, and that the cluster has not taken in.
@@ -732,7 +738,9 @@ std::string cluster_operator::finish() {
   cluster_.console().use_services_of(*file.parse());
   auto remaining = continue_recovery();
   if (remaining.empty()) follow_advice();
-  if (has_frozen_ && cluster_.console().finds(finding_code::frozen)) remaining += unfreeze();
+  if (has_frozen_ &&
+      (cluster_.console().finds(finding_code::frozen) || cluster_.view()->hold.is_frozen))
+    remaining += unfreeze();
   remaining += continue_joins() + fail_blocked_flows();
   const auto view = cluster_.view();
   if (view->are_moves_paused)

@@ -44,6 +44,7 @@ class cluster_operator {
   const std::optional<stored_backup>& last_backup() const { return backup_; }
   /// Returns the error, or an empty string.
   std::string restore(const stored_backup& from);
+  std::string resume();
 
  private:
   using command_writer = std::function<void(message::ClusterCommand::Builder)>;

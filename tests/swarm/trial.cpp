@@ -549,6 +549,10 @@ class trial {
         timeout_of(cluster_));
     if (plan_.absence) restored_->pass_time(plan_.absence->length);
     require("restore", admin.restore(backup));
+    const auto actions = restored_->outside.actions;
+    restored_->world().run_for(1s);
+    if (restored_->outside.actions != actions) require("restore", "a cluster on hold has acted");
+    require("restore", admin.resume());
     require_progress(*restored_, admin, "restore", backlog());
     require("restore", audit_restored_tallies(record_, cluster_, *restored_, backup.started_at));
     require("restore", exports_.audit_restored(*restored_));

@@ -22,6 +22,7 @@ const char* audited_action(const std::string& body) {
     case step::BEGIN: return "restore";
     case step::FREEZE: return "freeze";
     case step::UNFREEZE: return "unfreeze";
+    case step::RELEASE: return "resume";
     default: return nullptr;
   }
 }
@@ -43,6 +44,7 @@ audit_record::outcome audited_outcome(const std::string& body) {
       ++refused;
   }
 
+  if (reply.hasHold()) return outcome::ok;
   if (reply.hasError() || refused == reply.getResults().size()) return outcome::failed;
   return succeeded == reply.getResults().size() ? outcome::ok : outcome::unknown;
 }

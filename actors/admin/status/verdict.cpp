@@ -285,6 +285,11 @@ void add_holder_findings(const cluster_health& health, const service_health& gro
   auto [holders, obstacles, advice, has_standby] = collect_holder_reports(health, name);
   if (holders.size() > 1) found.push_back(findings::split_brain(holders, name));
 
+  // A singleton that is held has no instance on purpose.
+  const bool is_held = group.layout->type == service_layout::kind::singleton &&
+                       std::ranges::count(found, finding_code::work_held, &finding::code) > 0;
+  if (is_held) return;
+
   // Nobody holds the group. If the nodes say what keeps them from it, that is the better finding.
   if (partition.outage) {
     auto all = outage_of(partition);

@@ -126,6 +126,7 @@ class relay final : public node_actor {
     if (is_stopping() && effects_.is_idle()) return quit();
     effects_.stop_ended_attempts();
 
+    const bool is_held = node().view()->hold.holds_work();
     std::vector<std::uint32_t> driven;
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
       // Rotates, so that the partitions share the limit on pending requests.
@@ -135,10 +136,10 @@ class relay final : public node_actor {
           owner_.index.with(partition, [](auto& work) { return work.has_pending_work(); });
       if (!has_work || !update_driver(partition)) continue;
       partitions_[partition].channels.start();
-      partitions_[partition].timers.start();
+      partitions_[partition].timers.start(is_held);
       driven.push_back(partition);
     }
-    start_effects(std::move(driven));
+    if (!is_held) start_effects(std::move(driven));
   }
 
   /// Runs once per second.

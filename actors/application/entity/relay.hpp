@@ -26,6 +26,9 @@
 /// Under load, messages collect between two passes of the relay, and so share requests and log
 /// entries. They collect for longer if the previous ones have caused no further work.
 ///
+/// While the cluster view holds the work of a restored cluster, the relay starts no effect and
+/// fires no timer. Messages between entities continue, because they stay within the cluster.
+///
 /// On a graceful shutdown, the relay starts no further effect, and waits until the results of the
 /// running effects are committed, for at most effects_drain_timeout.
 ///

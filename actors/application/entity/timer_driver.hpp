@@ -3,6 +3,7 @@
 
 #include "actors/application/entity/relay_pacer.hpp"
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/work/held_work.hpp"
 #include "runtime/node/crashes/parking.hpp"
 
 #include <cstdlib>
@@ -19,6 +20,8 @@ inline constexpr std::int64_t relay_clock_tolerance_ms = 100;
 inline constexpr std::size_t timers_per_request_max = 512;
 /// If a whole request of timers must wait, their delay grows by this many `relay_blocked_delay`.
 inline constexpr std::size_t blocked_timers_factor_max = 30;
+/// The wake-up time of a timer that is held. No timer is due at this time by itself.
+inline constexpr std::int64_t held_timer_wake_ms = INT64_MAX - 1;
 
 class timer_driver : driver_context {
  public:
@@ -26,13 +29,16 @@ class timer_driver : driver_context {
 
   /// Fires the timers that are due by this node's estimate of the partition's clock. The partition
   /// checks each timer against its own clock, and its reply corrects the estimate.
-  void start() {
+  /// If `is_held`, only the framework's own procedures run.
+  void start(bool is_held) {
     const auto local_ms = actor_.node().cluster_time_ms();
     std::optional<std::vector<std::string>> names;
     owner_.index.with(partition_, [&](partition_work& work) {
       // The partition's clock has at least reached the time at which its latest timer was set.
       clock_lead_ms_ =
           std::max(clock_lead_ms_, std::exchange(work.latest_timer_set_ms, 0) - local_ms);
+
+      if (!is_held) work.timers.undo_postponement(held_timer_wake_ms);
 
       // Wake up for the next timer, unless the next tick() comes first.
       const auto next_ms = work.timers.next_wake_ms();
@@ -46,6 +52,12 @@ class timer_driver : driver_context {
       if (!is_due && !needs_clock_) return;
       if (!pacer_.try_start(round_)) return;
       names = work.timers.due(now_ms, timers_per_request_max);
+      if (is_held)
+        std::erase_if(*names, [&](const std::string& name) {
+          if (!is_held_by_restore(name)) return false;
+          work.timers.postpone(name, held_timer_wake_ms);
+          return true;
+        });
 
       // The last request has failed, perhaps for lack of space. The procedures of the tables
       // include the sweeps that free space, so put them first.

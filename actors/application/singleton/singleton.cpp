@@ -27,6 +27,7 @@ active_passive::group make_failover_group(const node_context& node, const single
   // Two instances must never run at once, so the old one stops before the handover.
   result.release_before_handover = true;
   result.follows_node_priority = true;
+  result.is_singleton = true;
   result.preempt = true;
   // A preferred node waits as long before it takes back the leadership of a service.
   result.timing.preempt_delay = 10 * node.timing.election_timeout_min;

@@ -25,6 +25,8 @@ namespace {
 /// How often, and at which interval, connect() asks the nodes until they agree on the assignments.
 constexpr int describe_rounds_max = 10;
 constexpr std::chrono::milliseconds describe_interval{100};
+/// How often a command tries a step that fails temporarily.
+constexpr int step_attempts_max = 10;
 
 using agent_reply = entities::stored_record<message::BackupReply>;
 
@@ -120,12 +122,24 @@ status agent_client::refresh_placement() {
   return done{};
 }
 
+status agent_client::retry(const std::function<status()>& action) const {
+  for (int attempt = 1;; ++attempt) {
+    auto outcome = action();
+    const bool is_temporary = !outcome && outcome.error().code == errc::unreachable;
+    if (!is_temporary || attempt == step_attempts_max) return outcome;
+    wait(attempt * std::chrono::milliseconds{50});
+  }
+}
+
 void agent_client::keep_alive() const {
   for (const auto& node : reserved_) (void)call(node, step::DESCRIBE, [](auto) {});
 }
 
 status agent_client::add_description(const std::string& node, message::BackupReply::Reader reply) {
   write_bytes_max_ = std::min<std::size_t>(reply.getWriteBytesMax(), request_bytes_max);
+  if (const auto hold = reply.getHold(); reply.hasHold())
+    holds_[node] = {hold.getProgramWork(), hold.getHasSingletons(), hold.getVersion(),
+                    hold.getWork(),        hold.getSinceMillis(),   hold.getUnusedEpoch()};
   for (const auto each : reply.getServices()) {
     const std::string name = each.getName();
     const service_layout layout{std::min(each.getPartitions(), partitions_max),
@@ -197,7 +211,7 @@ partition_set agent_client::stored_on(const std::string& node, const partition_s
 }
 
 step_results agent_client::run(const std::string& node, step action, const partition_set& targets,
-                               const position_map& positions, std::uint64_t backup_id) {
+                               const position_map& positions, const request_filler& fill) {
   step_results results;
   for (auto next = targets.begin(); next != targets.end();) {
     // Many partitions with long version vectors need several requests.
@@ -209,7 +223,7 @@ step_results agent_client::run(const std::string& node, step action, const parti
       bytes += step_target_bytes + next->service.size() + batch.back().position.size();
     }
     const auto reply = call(node, action, [&](auto request) {
-      request.setBackupId(backup_id);
+      if (fill) fill(request);
       set_targets(request, batch);
     });
     for (unsigned i = 0; i < batch.size(); ++i)
@@ -225,11 +239,11 @@ step_results agent_client::run(const std::string& node, step action, const parti
 }
 
 step_results agent_client::run_anywhere(step action, const partition_set& targets,
-                                        std::uint64_t backup_id) {
+                                        const request_filler& fill) {
   step_results results;
   auto remaining = targets;
   for (const auto& node : nodes())
-    for (auto& [partition, outcome] : run(node, action, remaining, {}, backup_id)) {
+    for (auto& [partition, outcome] : run(node, action, remaining, {}, fill)) {
       // A success or a permanent error settles the partition. After `unreachable`, the next node
       // tries. So it does after `frozen`: with several writers, this node's replica may still have
       // the marker of a freeze that the other replicas have erased.
@@ -240,9 +254,8 @@ step_results agent_client::run_anywhere(step action, const partition_set& target
   return results;
 }
 
-result<std::string> agent_client::call(
-    const std::string& node, step action,
-    const std::function<void(message::BackupRequest::Builder)>& fill) const try {
+result<std::string> agent_client::call(const std::string& node, step action,
+                                       const request_filler& fill) const try {
   auto request = entities::serialize<message::BackupRequest>([&](auto out) {
     out.setAttemptId(attempt_id_);
     out.setStep(action);

@@ -37,6 +37,16 @@ struct service_layout {
   std::uint32_t write_quorum = 0;
 };
 
+/// See message::BackupReply::Hold.
+struct node_hold {
+  std::string program_work;
+  bool has_singletons = false;
+  std::uint64_t version = 0;
+  std::string work;
+  std::int64_t since_ms = 0;
+  std::uint64_t unused_epoch = 0;
+};
+
 struct partition_name {
   std::string service;
   partition_id id;
@@ -50,6 +60,8 @@ using position_map = std::map<partition_name, replica_position>;
 /// The result of a step in each partition. The error `unreachable` is temporary.
 using step_results = std::map<partition_name, result<std::string>>;
 using step = message::BackupRequest::Step;
+/// Sets the fields of a request that depend on its step.
+using request_filler = std::function<void(message::BackupRequest::Builder)>;
 
 /// Returns the first error in `results`, or `done`.
 status first_error(const step_results& results);
@@ -69,6 +81,8 @@ class agent_client {
   status refresh_placement();
 
   void wait(std::chrono::milliseconds delay) const { transport_.wait(delay); }
+  /// Repeats `action` after temporary errors, such as a failover or backpressure.
+  status retry(const std::function<status()>& action) const;
   /// Renews the reservations, which expire after a minute without a request.
   void keep_alive() const;
 
@@ -78,6 +92,8 @@ class agent_client {
   /// Returns a sentence for each node that connect() could not reach.
   const std::vector<std::string>& unreachable() const { return unreachable_; }
   const std::map<std::string, service_layout>& services() const { return services_; }
+  /// Returns what each node has last reported. Lacks the nodes that run version 0.1.0.
+  const std::map<std::string, node_hold>& holds() const { return holds_; }
   std::size_t write_bytes_max() const { return write_bytes_max_; }
   /// Returns all partitions of the services for which `is_selected` returns true.
   partition_set partitions(
@@ -93,12 +109,12 @@ class agent_client {
   /// Runs `action` at `node` in all of `targets`. A partition without an element in `positions`
   /// gets the default position.
   step_results run(const std::string& node, step action, const partition_set& targets,
-                   const position_map& positions = {}, std::uint64_t backup_id = 0);
+                   const position_map& positions = {}, const request_filler& fill = {});
   /// Runs `action` at the first node, and repeats it at the next nodes where it fails temporarily.
-  step_results run_anywhere(step action, const partition_set& targets, std::uint64_t backup_id = 0);
+  step_results run_anywhere(step action, const partition_set& targets,
+                            const request_filler& fill = {});
   /// Sends one request to `node`. Returns the serialized reply, or the reply's error.
-  result<std::string> call(const std::string& node, step action,
-                           const std::function<void(message::BackupRequest::Builder)>& fill) const;
+  result<std::string> call(const std::string& node, step action, const request_filler& fill) const;
   /// Writes `records`, encoded by encode_record(), to `target` through `node`.
   status write(const std::string& node, const partition_name& target,
                std::string_view records) const;
@@ -117,6 +133,7 @@ class agent_client {
   std::map<std::string, partition_set> stored_;  ///< Keyed by node.
   /// For each partition, the assignment version under which each node has called itself a replica.
   std::map<partition_name, std::map<std::string, std::uint64_t>> versions_;
+  std::map<std::string, node_hold> holds_;
   std::size_t write_bytes_max_ = 0;
 };
 

@@ -14,6 +14,10 @@ struct BackupRequest {
   # read: the number of earlier reads. write: the position of `bytes` in the encoded records.
   totalBytes @5 :UInt64;     # write: the size of the encoded records.
   bytes @6 :Data;            # write: the next part of the encoded records.
+  # writeKeys: a serialized SavedKeys. hold: the names of the held work.
+  sinceMillis @7 :Int64;     # hold: the backup's heldSinceMillis. extendLimits: the start of the hold.
+  epochMin @8 :UInt64;       # hold: the backup's epochMin.
+  keepsExpiredKeys @9 :Bool; # writeKeys
 
   enum Step {
     describe @0;             # Returns the node's replicated services.
@@ -36,6 +40,14 @@ struct BackupRequest {
     # The following steps apply to the whole node.
     describeSchemas @16;     # Returns BackupReply.schemas.
     adoptSchemas @17;        # Commits a catalog_update, which arrives in parts like a write.
+    hold @18;                # This step and the next three change the cluster view's hold.
+    release @19;
+    stopSingletons @20;
+    startSingletons @21;
+    findSingleton @22;       # Returns the name of a singleton that runs on this node, if any.
+    # The following steps apply to each element of `partitions` again.
+    extendLimits @23;        # The value of a result is not empty if the step must be repeated.
+    writeKeys @24;
   }
 
   struct Partition {
@@ -54,6 +66,17 @@ struct BackupReply {
   isComplete @5 :Bool;       # read: true if all pinned snapshots have been read.
   restMillis @6 :UInt16;     # read: how long the command should wait before the next read.
   schemas @7 :Schemas;       # describeSchemas
+  hold @8 :Hold;             # describe, and the steps of a hold. Missing in version 0.1.0.
+  singleton @9 :Text;        # findSingleton
+
+  struct Hold {
+    programWork @0 :Text;    # Names what a restore must hold in the node's program. May be empty.
+    hasSingletons @1 :Bool;
+    version @2 :UInt64;      # This field and the next two are those of work_hold in the node's view.
+    work @3 :Text;
+    sinceMillis @4 :Int64;
+    unusedEpoch @5 :UInt64;  # Is above all epochs of the cluster's singletons.
+  }
 
   struct Schemas {
     viewVersion @0 :UInt64;  # 0 while the node has no committed cluster view.
@@ -86,6 +109,7 @@ struct BackupRecords {
   service @0 :Text;
   partition @1 :UInt32;
   encoded @2 :Data;          # Records in the encoding of encode_record().
+  keys @3 :Data;             # A serialized SavedKeys, or empty.
 }
 
 struct BackupBlock {
@@ -99,6 +123,8 @@ struct BackupBlock {
       warnings @4 :List(Text);  # Why the backup may lack writes or messages.
       isFrozen @7 :Bool;        # True if the backup has frozen its cluster.
       schemas @8 :Data;         # The schema catalog of the services. May be missing.
+      heldSinceMillis @9 :Int64;  # Unless 0, the cluster was itself a restored copy on hold.
+      epochMin @10 :UInt64;     # Is above all epochs of the cluster's singletons, or 0.
     }
     records @5 :BackupRecords;
     summary :group {

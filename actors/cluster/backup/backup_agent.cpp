@@ -1,5 +1,6 @@
 // Each call of a command carries one *step*. on_call() dispatches it, and the sections of the class
-// follow: schemas, the reservation, and the steps in partitions for a backup and for a restore.
+// follow: schemas, the hold, the reservation, and the steps in partitions for a backup and for a
+// restore.
 //
 // - An *attempt* is one run of a command. It first *reserves* the node, so that no other command
 //   interferes. Each call renews the reservation.
@@ -16,10 +17,12 @@
 #include "actors/cluster/backup/backup_agent.hpp"
 
 #include "actors/client/gateway_client.hpp"
+#include "actors/cluster/backup/hold_rules.hpp"
 #include "actors/cluster/partitions/partition_manager.hpp"
 #include "actors/replication/replica/change_feed.hpp"
 #include "actors/replication/replica/replica_position.hpp"
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
+#include "messages/well_formed.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/entity_host.hpp"
@@ -33,6 +36,7 @@
 #include <map>
 
 #include "messages/snapshot.capnp.h"
+#include "messages/status.capnp.h"
 
 namespace understudy::backup {
 
@@ -113,6 +117,7 @@ struct reservation {
   std::map<std::string, pinned_snapshot> pins = {};  ///< Keyed by partition_ref::name().
   std::uint64_t read_count = 0;     ///< The number of the next `read` that the command may send.
   std::string staged_records = {};  ///< The parts of a write that have arrived so far.
+  std::map<std::string, std::string> limit_cursors = {};  ///< Where `extendLimits` continues.
 };
 
 /// The reply to one `read` while the agent collects chunks.
@@ -120,7 +125,12 @@ struct pending_read {
   std::uint64_t attempt_id = 0;
   responder respond;
   time_point started{};
-  std::vector<std::pair<partition_ref, std::string>> chunks = {};
+  struct chunk {
+    partition_ref partition;
+    std::string bytes;
+    bool has_keys = false;  ///< If false, `bytes` are records.
+  };
+  std::vector<chunk> chunks = {};
   std::size_t bytes = 0;
 };
 
@@ -190,6 +200,11 @@ class backup_agent final : public node_actor {
     switch (request.getStep()) {
       case step::READ: return start_read(request, call.respond);
       case step::ADOPT_SCHEMAS: return adopt_schemas(request, call.respond);
+      case step::HOLD:
+      case step::RELEASE:
+      case step::STOP_SINGLETONS:
+      case step::START_SINGLETONS: return change_hold(request, call.respond);
+      case step::FIND_SINGLETON: return find_singleton(node().view(), /*position=*/0, call.respond);
       case step::CLOSE: reserved_.reset(); return call.respond(empty_reply());
       default: return run_in_partitions(request, call.respond);
     }
@@ -199,6 +214,7 @@ class backup_agent final : public node_actor {
     const auto& services = node().entity_host->services();
     return serialize<BackupReply>([&](auto reply) {
       reply.setWriteBytesMax(node().entity_host->batch_bytes());
+      describe_hold(*node().view(), reply.initHold());
       auto listed = reply.initServices(static_cast<unsigned>(services.size()));
       for (unsigned i = 0; i < listed.size(); ++i) describe(services[i], listed[i]);
     });
@@ -266,6 +282,76 @@ class backup_agent final : public node_actor {
           const auto view = reply ? decode_view(text_of((*reply).getView())) : reply.error();
           if (!view) return respond(error_reply(view.error().text));
           post(registry->find(view_agent_key()), await_view{(*view).version, on_stored});
+        });
+  }
+
+  // -- The hold
+
+  void describe_hold(const cluster_view& view, BackupReply::Hold::Builder out) const {
+    std::vector<std::string> singletons;
+    for (const auto& each : config_->singletons) singletons.push_back(each.name);
+    out.setProgramWork(describe_work(*node().entity_host, singletons));
+    out.setHasSingletons(!singletons.empty());
+    out.setVersion(view.hold.version);
+    out.setWork(view.hold.work);
+    out.setSinceMillis(view.hold.since_ms);
+    out.setUnusedEpoch(unused_epoch(view));
+  }
+
+  /// Has the controller replace the hold, and waits briefly until all nodes have the new view.
+  void change_hold(BackupRequest::Reader request, const responder& respond) {
+    const auto next = next_hold(*node().view(), request, node().cluster_time_ms());
+    const auto on_stored = [respond, version = next.version](const auto&) {
+      respond(serialize<BackupReply>([&](auto reply) { reply.initHold().setVersion(version); }));
+    };
+    send_cluster_command(
+        node(), [&](auto command) { write_hold(next, command.initSetHold()); },
+        [registry = node().registry, respond, on_stored](const auto& reply) {
+          const auto view = reply ? decode_view(text_of((*reply).getView())) : reply.error();
+          if (!view) return respond(error_reply(view.error().text));
+          post(registry->find(view_agent_key()), await_view{(*view).version, on_stored});
+        });
+  }
+
+  /// Responds with the first singleton from `position` on that runs on this node, or is about to.
+  /// `view` is the view from before the first question, so each singleton knows its hold.
+  void find_singleton(const view_ptr& view, std::size_t position, const responder& respond) {
+    const auto finish = [this, view, respond](const std::string& running) {
+      respond(serialize<BackupReply>([&](auto reply) {
+        describe_hold(*view, reply.initHold());
+        reply.setSingleton(running);
+      }));
+    };
+    if (position == config_->singletons.size()) return finish("");
+
+    const auto singleton = config_->singletons[position].name;
+    ask<message::StatusRequest, message::ServiceStatus>(
+        {node().id, replica_key(singleton)}, node().timing.heartbeat_timeout, [](auto) {},
+        [this, view, position, respond, finish, singleton](const auto& reply) {
+          if (!reply)
+            return respond(error_reply("the singleton " + singleton + " does not respond"));
+          const auto role = (*reply).body.getRole();
+          if (role == message::Role::ACTIVE || role == message::Role::CANDIDATE)
+            return finish(singleton);
+          find_singleton(view, position + 1, respond);
+        });
+  }
+
+  void extend_limits(BackupRequest::Reader request, const partition_ref& partition,
+                     const step_callback& on_result) {
+    const auto fill = [&](message::OutboxRequest::Builder out) {
+      auto extension = out.initExtendLimits();
+      extension.setSinceMillis(request.getSinceMillis());
+      extension.setCursor(data_of(reserved_->limit_cursors[partition.name()]));
+    };
+    submit<message::OutboxRequest>(
+        partition, /*read_only=*/false, fill,
+        [this, partition, on_result,
+         attempt_id = request.getAttemptId()](const call_outcome& outcome) {
+          if (outcome.kind != outcome_kind::done) return on_result(failure_of(outcome));
+          const std::string cursor{text_of(entities::outbox_reply(outcome.reply)->getCursor())};
+          if (touch_reservation(attempt_id)) reserved_->limit_cursors[partition.name()] = cursor;
+          on_result(cursor);
         });
   }
 
@@ -341,6 +427,8 @@ class backup_agent final : public node_actor {
       case step::PIN: return pin(partition, position, on_result);
       case step::PAUSE:
       case step::RESUME: return pause_or_resume(request, partition, on_result);
+      case step::EXTEND_LIMITS: return extend_limits(request, partition, on_result);
+      case step::WRITE_KEYS: return write_keys(request, partition, on_result);
       case step::WRITE:
         // Only the last part of a write reaches the partition.
         if (const auto staged = stage_records(request); !staged) return on_result(staged.error());
@@ -375,18 +463,17 @@ class backup_agent final : public node_actor {
 
   /// Submits a built-in request, which waits for a quorum whatever the service's setting is.
   template <class Request, class Fill>
-  void submit(const partition_ref& partition, bool read_only, Fill fill,
-              outcome_handler on_outcome) {
+  void submit(const partition_ref& partition, bool read_only, Fill fill, outcome_handler on_outcome,
+              submit_options options = {}) {
+    options.acknowledge = acknowledgement::quorum;
+    options.read_only = read_only;
     constexpr unsigned first_segment_words = 64;
     auto body = std::make_shared<capnp::MallocMessageBuilder>(first_segment_words);
     auto request = body->initRoot<Request>();
     request.setPartition(partition.index);
     fill(request);
     gateways_.submit(partition.owner->name(),
-                     {capnp::typeId<Request>(),
-                      std::move(body),
-                      std::move(on_outcome),
-                      {.acknowledge = acknowledgement::quorum, .read_only = read_only}});
+                     {capnp::typeId<Request>(), std::move(body), std::move(on_outcome), options});
   }
 
   // -- Backup
@@ -513,23 +600,27 @@ class backup_agent final : public node_actor {
   void continue_read(const std::shared_ptr<pending_read>& read) {
     if (!touch_reservation(read->attempt_id)) return read->respond(lost_reservation_reply());
     auto& pins = reserved_->pins;
-    std::erase_if(pins, [](const auto& each) { return each.second.snapshot->is_complete(); });
+    std::erase_if(pins, [](const auto& each) {
+      return each.second.snapshot->is_complete() && !each.second.snapshot->next_keys;
+    });
     if (pins.empty() || read->bytes >= read_reply_bytes) return finish_read(*read, pins.empty());
 
     const auto memory_of = [](const auto& each) { return each.second.snapshot->charged_bytes(); };
     const auto next = std::ranges::max_element(pins, {}, memory_of)->second;
+    const bool has_keys = next.snapshot->is_complete();  // The keys follow the records.
     in_replica(
         next.partition,
-        [next](change_feed& feed, const replica_position&) {
-          return feed.read_export(*next.snapshot);
+        [next, has_keys](change_feed& feed, const replica_position&) {
+          return has_keys ? feed.read_exported_keys(*next.snapshot)
+                          : feed.read_export(*next.snapshot);
         },
-        [this, read, partition = next.partition](result<std::string> chunk) {
+        [this, read, has_keys, partition = next.partition](result<std::string> chunk) {
           if (!chunk)
             return read->respond(error_reply(partition.name() + ": " + chunk.error().text));
           // The overhead also bounds the number of empty chunks in one reply.
           constexpr std::size_t chunk_overhead_bytes = 1024;
           read->bytes += chunk->size() + chunk_overhead_bytes;
-          read->chunks.emplace_back(partition, std::move(*chunk));
+          read->chunks.push_back({partition, std::move(*chunk), has_keys});
           continue_read(read);
         });
   }
@@ -552,10 +643,13 @@ class backup_agent final : public node_actor {
     reply.setRestMillis(static_cast<std::uint16_t>(rest_after(read) / 1ms));
     auto listed = reply.initRecords(static_cast<unsigned>(read.chunks.size()));
     for (unsigned i = 0; i < listed.size(); ++i) {
-      const auto& [partition, encoded] = read.chunks[i];
+      const auto& [partition, bytes, has_keys] = read.chunks[i];
       listed[i].setService(partition.owner->name());
       listed[i].setPartition(partition.index);
-      listed[i].setEncoded(data_of(encoded));
+      if (has_keys)
+        listed[i].setKeys(data_of(bytes));
+      else
+        listed[i].setEncoded(data_of(bytes));
     }
     read.respond(to_bytes(arena));
   }
@@ -578,6 +672,51 @@ class backup_agent final : public node_actor {
       return failure{errc::unreachable, "a part of the records was lost"};
     staged.append(text_of(request.getBytes()));
     return understudy::done{};
+  }
+
+  /// Imports idempotency keys, each by a request of its own, and reports the first error.
+  void write_keys(BackupRequest::Reader request, const partition_ref& partition,
+                  const step_callback& on_result) {
+    const std::string aligned{text_of(request.getBytes())};
+    if (!is_well_formed(capnp::Schema::from<message::SavedKeys>(), as_words(aligned)))
+      return on_result(failure{errc::invalid_input, "the idempotency keys are malformed"});
+    const entities::stored_record<message::SavedKeys> saved{aligned};
+
+    std::vector<std::pair<message::SavedKey::Reader, std::uint64_t>> keys;
+    for (const auto each : saved->getKeys()) {
+      if (!request.getKeepsExpiredKeys() && each.getExpiresMillis() < node().cluster_time_ms())
+        continue;
+      keys.emplace_back(each, each.getKey());
+      // Several writers compare all bits, so they need the key with both values of a lost bit.
+      if (each.getLacksTopBit() && partition.owner->is_multi_writer)
+        keys.emplace_back(each, each.getKey() ^ (std::uint64_t{1} << 63));
+    }
+    if (keys.empty()) return on_result(std::string{});
+
+    struct progress {
+      std::size_t missing;
+      result<std::string> outcome = std::string{};
+    };
+    const auto shared = std::make_shared<progress>(progress{keys.size()});
+    const auto on_outcome = [shared, on_result](const call_outcome& outcome) {
+      // FORGOTTEN answers a repeated import of a key that has no reply.
+      const bool is_stored =
+          outcome.kind == outcome_kind::done || outcome.reason == message::Reason::FORGOTTEN;
+      if (!is_stored && shared->outcome) shared->outcome = failure_of(outcome);
+      --shared->missing;
+      if (shared->missing == 0) on_result(shared->outcome);
+    };
+    for (const auto& each : keys) {
+      const auto fill = [&](ImportRecords::Builder out) {
+        out.setAttemptId(request.getAttemptId());
+        out.setRememberKey(each.first);
+        out.getRememberKey().setKey(each.second);
+      };
+      submit_options options{.idempotency_key = each.second};
+      if (!partition.owner->is_multi_writer)
+        options.temporary_key_seconds = each.first.getTemporarySeconds();
+      submit<ImportRecords>(partition, /*read_only=*/false, fill, on_outcome, options);
+    }
   }
 
   void run_import_step(BackupRequest::Reader request, const partition_ref& partition,

@@ -4,7 +4,8 @@
 ///
 /// The agent owns the snapshots that one backup has pinned on the node, and the records of one
 /// write that arrive in several requests. The agent drops both if the command stays silent for a
-/// minute. All durable state is in the partitions: the pause record and the restore marker.
+/// minute. The durable state is elsewhere: the pause record and the restore marker in the
+/// partitions, and the hold in the cluster view.
 ///
 /// Receives: backup_call. Sends: export_snapshot to the local replicas, ImportRecords and
 /// OutboxRequest through the node's gateways, and a backup's schema catalog to the controller.

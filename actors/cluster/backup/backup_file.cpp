@@ -32,6 +32,8 @@ manifest manifest_of(BackupBlock::Manifest::Reader block) {
   for (const auto each : block.getWarnings()) content.warnings.emplace_back(each.cStr());
   content.is_frozen = block.getIsFrozen();
   content.schemas = text_of(block.getSchemas());
+  content.held_since_ms = block.getHeldSinceMillis();
+  content.epoch_min = block.getEpochMin();
   return content;
 }
 
@@ -140,6 +142,8 @@ class file_reader {
     if (!is_known_partition || !decode_records(text_of(records.getEncoded()), check))
       return damaged("a block has invalid records");
     if (!unreadable.empty()) return damaged("the record " + unreadable + " is malformed");
+    if (records.hasKeys() && !is_readable_record(text_of(records.getKeys())))
+      return damaged("the idempotency keys are malformed");
     return visit_.on_records(records, progress_);
   }
 
@@ -178,6 +182,8 @@ status file_writer::write_manifest(const manifest& content) {
   auto block = arena.initRoot<BackupBlock>().initManifest();
   block.setBackupId(content.backup_id);
   block.setIsFrozen(content.is_frozen);
+  block.setHeldSinceMillis(content.held_since_ms);
+  block.setEpochMin(content.epoch_min);
   block.setSchemas(data_of(content.schemas));
   block.setCluster(content.cluster);
   block.setCreatedMillis(content.created_ms);
@@ -216,6 +222,17 @@ status file_writer::write_records(const std::string& service, std::uint32_t part
   block.setService(service);
   block.setPartition(partition);
   block.setEncoded(data_of(encoded));
+  return write_block(arena);
+}
+
+status file_writer::write_keys(const std::string& service, std::uint32_t partition,
+                               std::string_view keys) {
+  if (keys.empty()) return done{};
+  capnp::MallocMessageBuilder arena;
+  auto block = arena.initRoot<BackupBlock>().initRecords();
+  block.setService(service);
+  block.setPartition(partition);
+  block.setKeys(data_of(keys));
   return write_block(arena);
 }
 

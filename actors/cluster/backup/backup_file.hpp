@@ -32,6 +32,8 @@ struct manifest {
   bool is_frozen = false;                  ///< See backup_options::freezes.
   /// The encoded schema catalog of the services. Empty if the backup is older than that feature.
   std::string schemas = {};
+  std::int64_t held_since_ms = 0;  ///< The cluster's work_hold::since_ms.
+  std::uint64_t epoch_min = 0;     ///< Is above the epochs of all its singletons, or 0.
 };
 
 /// The amount of data that a command has processed.
@@ -61,6 +63,8 @@ class file_writer {
   /// records are malformed or contain a restore marker.
   status write_records(const std::string& service, std::uint32_t partition,
                        std::string_view encoded);
+  /// Writes a serialized message::SavedKeys, unless it is empty.
+  status write_keys(const std::string& service, std::uint32_t partition, std::string_view keys);
   status write_summary();
   const totals& written() const { return written_; }
 

@@ -2,9 +2,11 @@
 
 #include "actors/cluster/backup/acknowledged_writes.hpp"
 #include "actors/cluster/backup/backup_schemas.hpp"
+#include "actors/cluster/backup/hold.hpp"
 #include "actors/cluster/backup/repartitioner.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/service/execute.hpp"
+#include "runtime/service/hidden_keys.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
 #include <fmt/format.h>
@@ -17,11 +19,8 @@ namespace understudy::backup {
 
 namespace {
 
-using namespace std::chrono_literals;
 using partition_state = message::ImportRecords::State;
 
-/// How often the restore tries a step that fails temporarily.
-constexpr int write_attempts_max = 10;
 /// The number of writes between two renewals of all reservations. A write renews only one.
 constexpr std::uint64_t writes_per_keep_alive = 16;
 /// Bounds the records that wait in the command for their partitions' next writes.
@@ -80,7 +79,7 @@ class restore_run {
     const auto size = read_file(file_, {std::bind_front(&restore_run::begin, this),
                                         std::bind_front(&restore_run::on_records, this)});
     auto outcome = size ? end() : size.error();
-    if (outcome) return restore_report{content_, *size, multiplied_};
+    if (outcome) return conclude(*size);
 
     // The operator needs to know in which state the cluster is left.
     const auto& error = outcome.error();
@@ -91,6 +90,17 @@ class restore_run {
   }
 
  private:
+  /// Runs step 7.
+  result<restore_report> conclude(const totals& size) {
+    if (!options_.resumes)
+      return restore_report{content_, size, multiplied_, newest_hold(agents_).work};
+    const auto resumed = resume_work(agents_);
+    if (resumed) return restore_report{content_, size, multiplied_};
+    return failure{resumed.error().code,
+                   "the backup is restored, but its work may still be held: " +
+                       resumed.error().text + "; run `restore --resume` without --from"};
+  }
+
   /// Runs the steps 2 and 3, once the file's manifest is known.
   status begin(const manifest& content) {
     content_ = content;
@@ -106,6 +116,7 @@ class restore_run {
 
     if (auto prepared = prepare(); !prepared) return prepared;
     has_begun_ = true;
+    if (auto held = hold_work(agents_, content_, /*has_stored_work=*/false); !held) return held;
     if (auto begun = run_step(step::BEGIN); !begun) return begun;
     return synchronize();
   }
@@ -114,7 +125,7 @@ class restore_run {
   /// the backup's schemas. No record may reach a cluster that does not know its layout.
   status prepare() {
     if (auto prepared = prepare_repartitioner(); !prepared) return prepared;
-    return retry(
+    return agents_.retry(
         [this] { return adopt_catalog(agents_, content_, options_.accepted_schema_change); });
   }
 
@@ -123,6 +134,7 @@ class restore_run {
     options_.on_progress(restore_phase::writing, progress);
     const auto owned = check_ownership(options_.services, content_, records);
     if (!owned || is_loaded_) return owned;
+    if (auto written = write_keys(records); !written) return written;
     return add_records(records);
   }
 
@@ -141,6 +153,8 @@ class restore_run {
     if (!agents_.unreachable().empty())
       return failure{errc::unreachable,
                      "a restore needs all nodes: " + agents_.unreachable().front()};
+
+    if (auto upgraded = require_upgraded_nodes(agents_); !upgraded) return upgraded.error();
 
     // Each partition of the backup must map to a whole number of partitions of the cluster.
     for (const auto& [name, count] : content_.partitions) {
@@ -198,7 +212,7 @@ class restore_run {
   /// A step may run at any replica. One that lags could appear empty, or lack the restore marker.
   /// If it erased the records of an earlier attempt, it would miss those that it has not received.
   status synchronize() {
-    return retry([this] {
+    return agents_.retry([this] {
       const auto refreshed = agents_.refresh_placement();
       return refreshed ? synchronize_replicas(agents_, partitions_) : refreshed;
     });
@@ -208,6 +222,9 @@ class restore_run {
   status seal() {
     auto outcome = repartitioner_ ? repartitioner_->write_positions(sink_) : done{};
     if (outcome) outcome = flush_all();
+    // The program may still handle a timer that it no longer sets.
+    if (outcome && has_stored_work_ && newest_hold(agents_).work.empty())
+      outcome = hold_work(agents_, content_, /*has_stored_work=*/true);
     if (outcome) outcome = synchronize();
     if (outcome) outcome = run_step(step::SEAL);
     if (outcome) outcome = synchronize();
@@ -215,8 +232,9 @@ class restore_run {
   }
 
   status run_step(step action) {
-    return retry(
-        [&] { return first_error(agents_.run_anywhere(action, partitions_, content_.backup_id)); });
+    const auto fill = [this](auto request) { request.setBackupId(content_.backup_id); };
+    return agents_.retry(
+        [&] { return first_error(agents_.run_anywhere(action, partitions_, fill)); });
   }
 
   /// Creates the repartitioner, if any service has more partitions than in the backup.
@@ -261,6 +279,28 @@ class restore_run {
     return done{};
   }
 
+  /// Imports the idempotency keys of a block. A key is a hash, and does not say to which record it
+  /// belongs, so all parts of a split partition get it.
+  status write_keys(message::BackupRecords::Reader records) {
+    if (!records.hasKeys()) return done{};
+    const std::string name = records.getService();
+    const auto count = agents_.services().at(name).partitions;
+    const auto factor = count / content_.partitions.at(name);
+    const auto fill = [&](auto request) {
+      request.setBytes(records.getKeys());
+      // No client could retry while the cluster was frozen, so that time does not count.
+      request.setKeepsExpiredKeys(content_.is_frozen);
+    };
+    for (std::uint32_t i = 0; i < factor; ++i) {
+      const partition_set part{{name, {records.getPartition() * factor + i, count}}};
+      auto written = agents_.retry(
+          [&] { return first_error(agents_.run_anywhere(step::WRITE_KEYS, part, fill)); });
+      if (!written) return written;
+      count_write();
+    }
+    return done{};
+  }
+
   status add_records(message::BackupRecords::Reader records) {
     if (repartitioner_) return repartitioner_->rewrite(records, sink_);
     const std::string name = records.getService();
@@ -275,6 +315,9 @@ class restore_run {
   status add_record(const std::string& service, std::uint32_t index, std::string_view key,
                     std::string_view value) {
     const partition_name target{service, {index, agents_.services().at(service).partitions}};
+    if (const auto hidden = entities::hidden_key::parse(key))
+      has_stored_work_ |= hidden->section == entities::section::timer ||
+                          hidden->section == entities::section::effect;
     auto& batch = batches_[target];
     if (batch.size() + key.size() + value.size() > agents_.write_bytes_max())
       if (auto written = flush(target, batch); !written) return written;
@@ -301,7 +344,7 @@ class restore_run {
       return !agents_.stored_on(node, {target}).empty();
     };
     auto next = static_cast<std::size_t>(std::ranges::find_if(nodes, has_replica) - nodes.begin());
-    const auto written = retry([&] {
+    const auto written = agents_.retry([&] {
       const auto& node = nodes[next % nodes.size()];
       ++next;
       return agents_.write(node, target, batch);
@@ -309,34 +352,29 @@ class restore_run {
 
     batched_bytes_ -= batch.size();
     std::string{}.swap(batch);  // Also frees the capacity.
-    ++flush_count_;
-    if (flush_count_ % writes_per_keep_alive == 0) agents_.keep_alive();
+    count_write();
     return written;
   }
 
-  /// Repeats `action` after temporary errors, such as a failover or backpressure.
-  status retry(const std::function<status()>& action) const {
-    for (int attempt = 1;; ++attempt) {
-      auto outcome = action();
-      const bool is_temporary = !outcome && outcome.error().code == errc::unreachable;
-      if (!is_temporary || attempt == write_attempts_max) return outcome;
-      agents_.wait(attempt * 50ms);
-    }
+  void count_write() {
+    ++write_count_;
+    if (write_count_ % writes_per_keep_alive == 0) agents_.keep_alive();
   }
 
   const byte_source& file_;
   const restore_options& options_;
   agent_client agents_;
   manifest content_;
-  bool has_begun_ = false;  ///< True once the partitions may have a restore marker.
-  bool is_loaded_ = false;  ///< True if an earlier attempt has written all records.
+  bool has_begun_ = false;        ///< True once the partitions may have a restore marker.
+  bool is_loaded_ = false;        ///< True if an earlier attempt has written all records.
+  bool has_stored_work_ = false;  ///< True once the file has shown a timer or an effect.
   partition_set partitions_;
   std::map<std::string, std::uint32_t> multiplied_;  ///< See restore_report::multiplied.
   std::optional<repartitioner> repartitioner_;
   const record_sink sink_ = std::bind_front(&restore_run::add_record, this);
   std::map<partition_name, std::string> batches_;  ///< The encoded records of the next writes.
   std::size_t batched_bytes_ = 0;
-  std::uint64_t flush_count_ = 0;
+  std::uint64_t write_count_ = 0;
 };
 
 }  // namespace

@@ -8,6 +8,7 @@
 ///   4. write    stream the records to the partitions, as replicated writes
 ///   5. seal     each partition notes that all partitions are complete
 ///   6. finish   each partition erases its marker, and serves requests
+///   7. resume   only if the operator has said so, end the hold that began before step 3 (hold.hpp)
 ///
 /// No record changes before step 3. A restore that is interrupted before the end of step 5 starts
 /// over when it is repeated. Afterwards, some partitions may already have accepted new writes, so a
@@ -31,6 +32,7 @@ struct restore_options {
   std::vector<service> services = {};
   std::function<void(restore_phase, const totals&)> on_progress = [](auto, auto&) {};
   std::string accepted_schema_change = {};  ///< The option `--accept-schema-change`.
+  bool resumes = false;                     ///< The option `--resume`.
 };
 
 struct restore_report {
@@ -38,6 +40,7 @@ struct restore_report {
   totals size;
   /// The new partition count of each service that has more partitions than in the backup.
   std::map<std::string, std::uint32_t> multiplied = {};
+  std::string held_work = {};  ///< Names what waits for `restore --resume`. May be empty.
 };
 
 /// Verifies a backup file without contacting a cluster. Returns the errors of read_file().

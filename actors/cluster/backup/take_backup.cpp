@@ -2,6 +2,7 @@
 
 #include "actors/cluster/backup/acknowledged_writes.hpp"
 #include "actors/cluster/backup/backup_schemas.hpp"
+#include "actors/cluster/backup/hold.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
@@ -105,11 +106,14 @@ class backup_run {
     if (!agents_.unreachable().empty())
       return failure{errc::unreachable,
                      "--freeze needs all nodes: " + agents_.unreachable().front()};
+    if (auto upgraded = require_upgraded_nodes(agents_); !upgraded) return upgraded;
     if (auto ready = synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true); !ready)
       return ready;
 
-    // Even a step that fails may have frozen some partitions.
+    // Even a step that fails may have frozen a part of the cluster. The singletons stop first, so
+    // that they can still store their last results.
     relies_on_freeze_ = true;
+    if (auto stopped = stop_singletons(agents_); !stopped) return stopped;
     if (auto marked = first_error(agents_.run_anywhere(step::FREEZE, partitions)); !marked)
       return marked;
     return synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true);
@@ -234,6 +238,10 @@ class backup_run {
     bool is_frozen = false;
     const auto kept = without_transient_records(text_of(records.getEncoded()), is_frozen);
     if (is_frozen) frozen_.insert(source->first);
+    if (auto written =
+            file_.write_keys(service, records.getPartition(), text_of(records.getKeys()));
+        !written)
+      return written;
     return file_.write_records(service, records.getPartition(), kept);
   }
 
@@ -249,6 +257,9 @@ class backup_run {
     content.warnings = warnings_;
     content.is_frozen = options_.freezes;
     content.schemas = schemas_;
+    const auto hold = newest_hold(agents_);
+    content.held_since_ms = hold.since_ms;
+    content.epoch_min = hold.unused_epoch;
     for (const auto& [name, layout] : agents_.services())
       content.partitions[name] = layout.partitions;
     return content;
@@ -284,12 +295,13 @@ status unfreeze_cluster(const transport& nodes, std::uint64_t attempt_id) {
   // Unfreeze whatever is reachable, even if the replicas could not be synchronized first.
   const auto complete = synchronize_replicas(agents, all, /*needs_all_replicas=*/true);
   const auto erased = first_error(agents.run_anywhere(step::UNFREEZE, all));
+  const auto started = erased ? start_singletons(agents) : erased;
   if (!complete)
     return failure{
         errc::unreachable,
         "cannot synchronize the replicas; run the command again once all nodes are back: " +
             complete.error().text};
-  return erased ? synchronize_replicas(agents, all) : erased;
+  return started ? synchronize_replicas(agents, all) : started;
 }
 
 }  // namespace understudy::backup

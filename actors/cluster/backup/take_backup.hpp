@@ -5,8 +5,8 @@
 ///   2. locate  find the position of each partition's acknowledged writes
 ///   3. pin     one replica of each partition reaches that position, and pins a snapshot
 ///   4. resume  the partitions confirm that the pause has lasted until now
-///   5. read    stream the schema catalog and the snapshots into the file, while writes and
-///              messages continue
+///   5. read    stream the schema catalog, the snapshots and their idempotency keys into the file,
+///              while writes and messages continue
 ///
 /// The snapshots form a consistent cut (Chandy and Lamport, 1985). No receiver changes its inbox
 /// between the steps 1 and 4. A message that a snapshot shows as handled was therefore sent before
@@ -17,7 +17,8 @@
 ///
 /// A backup that *freezes* the cluster replaces the pause by a marker that stops all work for good
 /// (runtime/service/import_records.hpp). The backup then holds the cluster's last state, and no
-/// timer or message runs both in this cluster and in the restored one.
+/// timer or message runs both in this cluster and in the restored one. Nor does a singleton
+/// (hold.hpp).
 
 #include "actors/cluster/backup/agent_client.hpp"
 #include "actors/cluster/backup/backup_file.hpp"

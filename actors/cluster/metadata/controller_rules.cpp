@@ -86,6 +86,14 @@ status set_paused(cluster_view& view, bool is_paused, bool cancels = false) {
   return done{};
 }
 
+status set_hold(cluster_view& view, work_hold next) {
+  if (next == view.hold) return done{};  // The command has been repeated.
+  if (next.version != view.hold.version + 1)
+    return failure{errc::conflict, "another backup or restore has intervened; repeat the command"};
+  view.hold = std::move(next);
+  return done{};
+}
+
 /// Adds the schemas in `command` to the view's catalog, or fails if they are incompatible with it.
 status store_schemas(cluster_view& view, message::ClusterCommand::AddSchemas::Reader command) {
   const auto bytes = command.getCatalog().asChars();
@@ -134,6 +142,7 @@ result<command_reply> apply_command(cluster_metadata& state,
     case kind::NAME_DIRECTORY:
       return reply_to(name_directory(state.view, context.sender, command.getNameDirectory()));
     case kind::ADD_SCHEMAS: return reply_to(store_schemas(state.view, command.getAddSchemas()));
+    case kind::SET_HOLD: return reply_to(set_hold(state.view, read_hold(command.getSetHold())));
     case kind::DELETE_SERVICE:
       return reply_to(delete_service(state.view, command.getDeleteService(), context));
     case kind::DRAIN:

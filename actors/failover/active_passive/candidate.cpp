@@ -229,12 +229,12 @@ class candidate_actor final : public role_base {
   }
 
   /// Returns an epoch above all those that the granters of a lost majority may have granted, so
-  /// that fencing tokens grow across a forced recovery.
+  /// that fencing tokens grow across a forced recovery, and across a restore.
   understudy::epoch lowest_epoch() {
-    constexpr std::uint64_t epochs_per_recovery = 1'000'000'000;
     const auto cluster = node().view();
     const auto* row = cluster->find_assignment(group().name, /*partition=*/0);
-    return {row == nullptr ? 0 : row->recoveries * epochs_per_recovery};
+    const auto base = group().is_singleton ? cluster->hold.epoch_min : 0;
+    return {base + (row == nullptr ? 0 : row->recoveries * epoch_jump)};
   }
 
   /// Ends the candidacy. A random backoff before the next campaign keeps competing candidates from

@@ -96,6 +96,7 @@ struct group {
   unsigned priority = 100;  ///< The takeover priority of this node, from 1 to 254.
   /// If true, the node's priority in the current cluster view replaces `priority`.
   bool follows_node_priority = false;
+  bool is_singleton = false;  ///< If true, the group obeys cluster_view::hold.
   /// If true, a passive node with a higher priority requests a handover from the active node.
   bool preempt = false;
   bool witness = false;            ///< If true, this node grants leases but never becomes active.

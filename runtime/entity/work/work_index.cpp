@@ -135,6 +135,14 @@ void schedule::postpone(std::string_view name, std::int64_t until_ms) {
   queue_.emplace(moved.wake_ms, found->first);
 }
 
+void schedule::undo_postponement(std::int64_t until_ms) {
+  std::vector<std::string_view> names;
+  for (auto each = queue_.lower_bound({until_ms, ""});
+       each != queue_.end() && each->first == until_ms; ++each)
+    names.push_back(each->second);
+  for (const auto name : names) postpone(name, /*until_ms=*/0);
+}
+
 std::vector<std::string> schedule::due(std::int64_t now_ms, std::size_t count_max) const {
   std::vector<std::string> names;
   for (const auto& [wake_ms, name] : queue_) {

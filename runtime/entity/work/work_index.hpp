@@ -41,6 +41,8 @@ class schedule {
   /// Moves the wake-up of the item `name`, if there is one, to `until_ms`, but never before the
   /// item's due time.
   void postpone(std::string_view name, std::int64_t until_ms);
+  /// Lets the items that were postponed to exactly `until_ms` wake up at their due times again.
+  void undo_postponement(std::int64_t until_ms);
   /// Returns the names of at most `count_max` items that have woken up at `now_ms`, earliest first.
   std::vector<std::string> due(std::int64_t now_ms, std::size_t count_max) const;
   /// Returns the lowest name of each of at most `count_max` queues. The names of a queue have the

@@ -180,6 +180,25 @@ class shared_bytes {
   std::shared_ptr<const std::string> bytes_;
 };
 
+/// The distance by which a singleton's epoch jumps when the highest earlier epoch is unknown.
+inline constexpr std::uint64_t epoch_jump = 1'000'000'000;
+
+/// Keeps two copies of a cluster from both acting on the world. See actors/cluster/backup/hold.hpp.
+struct work_hold {
+  /// Counts the changes (compare-and-set), so that a delayed command cannot undo a later one.
+  std::uint64_t version = 0;
+  /// Names the work that a restored cluster holds until `restore --resume`. Otherwise empty.
+  std::string work = {};
+  std::int64_t since_ms = 0;    ///< When the hold of `work` has begun, or 0.
+  bool is_frozen = false;       ///< True while `backup --freeze` stops the singletons.
+  std::uint64_t epoch_min = 0;  ///< No singleton starts in a lower epoch.
+
+  bool holds_work() const { return !work.empty(); }
+  bool stops_singletons() const { return holds_work() || is_frozen; }
+
+  friend bool operator==(const work_hold&, const work_hold&) = default;
+};
+
 /// One version of the cluster's nodes and of the assignment of partitions to nodes.
 struct cluster_view {
   /// The assignments of one service, singleton or group of virtual addresses.
@@ -243,6 +262,7 @@ struct cluster_view {
   std::uint64_t file_hash = 0;
   /// By name: the version of the view that has last deleted the service (service_files.hpp).
   std::map<std::string, std::uint64_t> deleted_services = {};
+  work_hold hold = {};
 
   /// Returns the node with the id `node`, or null if the view has no such node.
   const peer* find(node_id node) const;

@@ -101,7 +101,8 @@ cluster_view read_view(message::ClusterView::Reader from) {
                     .authority_id = from.getAuthorityId(),
                     .are_moves_paused = from.getAreMovesPaused(),
                     .schemas = shared_bytes{view_string(from.getSchemas())},
-                    .file_hash = from.getFileHash()};
+                    .file_hash = from.getFileHash(),
+                    .hold = read_hold(from.getHold())};
   for (const auto each : from.getRevokedNames())
     view.revoked_names[each.getName()] = each.getUntilMillis();
   for (const auto each : from.getDeletedServices())
@@ -202,6 +203,19 @@ versioned_text read_text(message::ClusterView::VersionedText::Reader from) {
   return {from.getText(), from.getVersion()};
 }
 
+void write_hold(const work_hold& from, message::ClusterView::Hold::Builder to) {
+  to.setVersion(from.version);
+  to.setWork(from.work);
+  to.setSinceMillis(from.since_ms);
+  to.setIsFrozen(from.is_frozen);
+  to.setEpochMin(from.epoch_min);
+}
+
+work_hold read_hold(message::ClusterView::Hold::Reader from) {
+  return {from.getVersion(), from.getWork(), from.getSinceMillis(), from.getIsFrozen(),
+          from.getEpochMin()};
+}
+
 void write_token(const join_token& token, message::ClusterView::Token::Builder to) {
   to.setSecretHash(view_data(token.secret_hash));
   to.setExpiresAtMillis(token.expires_at_ms);
@@ -272,6 +286,7 @@ std::string encode_view(const cluster_view& view) {
   to.setAreMovesPaused(view.are_moves_paused);
   to.setSchemas(view_data(view.schemas.get()));
   to.setFileHash(view.file_hash);
+  if (view.hold != work_hold{}) write_hold(view.hold, to.initHold());
   auto deleted = to.initDeletedServices(list_size(view.deleted_services));
   for (unsigned position = 0; const auto& [name, version] : view.deleted_services) {
     auto entry = deleted[position++];

@@ -24,6 +24,8 @@ void write_names(const std::vector<std::string>& names, capnp::List<capnp::Text>
 std::vector<std::string> read_names(capnp::List<capnp::Text>::Reader from);
 void write_text(const versioned_text& from, message::ClusterView::VersionedText::Builder to);
 versioned_text read_text(message::ClusterView::VersionedText::Reader from);
+void write_hold(const work_hold& from, message::ClusterView::Hold::Builder to);
+work_hold read_hold(message::ClusterView::Hold::Reader from);
 void write_token(const join_token& token, message::ClusterView::Token::Builder to);
 join_token read_token(message::ClusterView::Token::Reader from);
 void write_node(const peer& node, unsigned priority, message::ClusterNode::Builder to);

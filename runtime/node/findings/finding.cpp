@@ -73,6 +73,7 @@ constexpr finding_kind finding_table[] = {
     {finding_code::unserved, "unserved", unavailable},
 
     // Other problems.
+    {finding_code::work_held, "work_held", degraded},
     {finding_code::split_brain, "split_brain", degraded},
     {finding_code::no_takeover, "no_takeover", degraded},
     {finding_code::no_standby, "no_standby", degraded},

@@ -64,6 +64,7 @@ enum class finding_code : unsigned char {
   unserved,
 
   // Other problems.
+  work_held,
   split_brain,
   no_takeover,
   no_standby,

@@ -178,6 +178,7 @@ std::optional<finding> rebuild_finding(finding_code code, const std::vector<std:
       return findings::singleton_failed(nodes, value.text(0), value.text(1));
     case finding_code::zone_imbalance:
       return findings::zone_imbalance(value.text(0), value.text(1));
+    case finding_code::work_held: return findings::work_held(value.text(0));
     case finding_code::moves_paused: return findings::moves_paused();
     case finding_code::no_spare_room: return findings::no_spare_room(value.text(0), value.text(1));
 

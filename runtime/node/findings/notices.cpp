@@ -475,6 +475,20 @@ finding moves_paused() {
           {}};
 }
 
+finding work_held(const std::string& work) {
+  if (work.empty())
+    return {finding_code::work_held,
+            {},
+            "a backup has frozen the cluster, so no singleton runs",
+            "use the new cluster, or stop that cluster and run the command backup --unfreeze",
+            {work}};
+  return {finding_code::work_held,
+          {},
+          "the restored cluster holds " + work,
+          "once the original cluster is frozen or gone, run the command restore --resume",
+          {work}};
+}
+
 finding replicas_missing(const std::string& service, std::size_t replication_factor) {
   const auto reason =
       fmt::format("{} has partitions with fewer than {} replicas", service, replication_factor);

@@ -127,6 +127,8 @@ finding no_room(const std::string& shortage, const std::string& next_step);
 finding no_spare_room(const std::string& reason, const std::string& next_step);
 finding move_stuck(const std::string& reason);
 finding moves_paused();
+/// `work` is what a restored cluster holds, or empty if a freeze has stopped the singletons.
+finding work_held(const std::string& work);
 finding replicas_missing(const std::string& service, std::size_t replication_factor);
 finding departure_blocked(const node_names& nodes, const std::string& cause,
                           const std::string& cure);

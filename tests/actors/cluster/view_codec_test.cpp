@@ -39,7 +39,8 @@ cluster_view view_with_every_field() {
           .revoked_keys = {"r"},
           .authority_id = "i",
           .are_moves_paused = true,
-          .revoked_names = {{"d.node.x", 14}}};
+          .revoked_names = {{"d.node.x", 14}},
+          .hold = {2, "its timers", 15, true, 16}};
 }
 
 TEST(ViewCodec, PreservesEveryField) {

@@ -313,7 +313,7 @@ def test(program, clock_library, golden):
         check(list(cluster.directory.rglob("*.damaged")), [], "the unreadable files")
     with Archive(program) as cluster:
         locations = start_from(cluster, golden, ["backup"], clock_library)
-        cluster.command("restore", "--from", "backup")
+        cluster.command("restore", "--from", "backup", "--resume")
         check_records(cluster)
         finish(cluster, locations)
         expect_rest(cluster)

@@ -131,7 +131,9 @@ def restore(cluster):
     cluster.kill_all()
     with new_cluster() as restored:
         start(restored)
-        restored.command("restore", "--from", cluster.directory / "backup")
+        assert "--resume" in restored.command("restore", "--from", cluster.directory / "backup")
+        restored.wait_until("the finding", lambda: "holds its effects" in restored.command("status", code=None), **PACE)
+        assert "has resumed" in restored.command("restore", "--resume")
         check_data(restored)
 
 

@@ -179,7 +179,7 @@ def test_restore(program):
 
         new.start("abc")
         new.wait_until_ready()
-        new.run("restore", "--config", "cluster.toml", "--from", old.directory / "backup", check=True)
+        new.run("restore", "--config", "cluster.toml", "--from", old.directory / "backup", "--resume", check=True)
         for node in "abc":
             restart(new, node)
         check(call(new, "flows/shelf/s/Page", {"cursor": cursor, "limit": 1})[1]["items"][0]["value"], 10, "the row after an old cursor")

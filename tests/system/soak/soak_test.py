@@ -162,7 +162,7 @@ class Soak:
         with Machines(self.cluster.program, "xyz") as second:
             second.start("xyz")
             wait_until_repaired(second)
-            second.command("restore", "--from", backup)
+            second.command("restore", "--from", backup, "--resume")
             bank = Bank(second, self.bank.seed)
             bank.adopt(self.bank, acknowledged)
             with bank.load():

@@ -131,6 +131,21 @@ TEST_F(BackupCommands, ProtectTheFileAndTheCluster) {
               HasSubstr("is not a backup file"));
   EXPECT_EQ(source_.command("a", "backup --to /no/such/directory/file").code, 2);
   EXPECT_THAT(source_.command("a", "backup --to /dev/full").output, HasSubstr("No space left"));
+
+  // The links stay, also the one to the standard output, and the files behind them get the backup.
+  const fs::path directory = source_.directory();
+  fs::create_symlink("behind", directory / "link");
+  fs::create_symlink("/proc/self/fd/1", directory / "output");
+  const auto to = "backup --to " + directory.string();
+  EXPECT_EQ(source_.command("a", to + "/link").code, 0);
+  (void)source_.command(
+      "a", to + "/output 2>/dev/null >" + (directory / "redirected").string() + "; true");
+  for (const auto* name : {"link", "output"}) EXPECT_TRUE(fs::is_symlink(directory / name));
+  for (const auto* name : {"behind", "redirected"})
+    EXPECT_EQ(
+        source_.command("a", "restore --verify-only --from " + (directory / name).string()).code,
+        0);
+
   EXPECT_THAT(source_.http_post("a", "/api/v1/backup", "{\"step\":\"pin\"}"), HasSubstr(" 400 "));
 
   for (const auto& node : source_.nodes()) source_.kill_hard(node);

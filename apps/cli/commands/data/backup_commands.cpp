@@ -1,5 +1,6 @@
 // The subcommands `backup` and `restore`.
 #include "actors/admin/http/backup_api.hpp"
+#include "actors/cluster/backup/hold.hpp"
 #include "actors/cluster/backup/restore_backup.hpp"
 #include "actors/cluster/backup/take_backup.hpp"
 #include "actors/service_api/responses.hpp"
@@ -14,8 +15,11 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <atomic>
+#include <cctype>
 #include <csignal>
+#include <cstring>
 #include <fcntl.h>
 #include <poll.h>
 #include <random>
@@ -37,6 +41,7 @@ struct backup_command_options {
 struct restore_command_options {
   std::string from;
   bool verify_only = false;
+  bool resume = false;  ///< Without `from`, the command restores nothing.
   std::string accepted_schema_change;
 };
 
@@ -248,9 +253,45 @@ int run_backup_command(const cluster_config& config, const backup_command_option
   return exit_ok;
 }
 
+std::string quote_for_shell(std::string_view word) {
+  const auto is_plain = [](unsigned char c) {
+    return std::isalnum(c) || std::strchr("/.,:=_-@", c);
+  };
+  if (!word.empty() && std::ranges::all_of(word, is_plain)) return std::string{word};
+  std::string quoted = "'";
+  for (const char c : word) quoted += c == '\'' ? std::string{"'\\''"} : std::string{c};
+  return quoted + "'";
+}
+
+/// Returns the command that resumes the cluster which the command line `arguments` has restored.
+std::string resume_command_line(std::span<char*> arguments) {
+  std::string line;
+  for (std::size_t i = 0; i < arguments.size(); ++i) {
+    const std::string_view word = arguments[i];
+    const auto option = word.substr(0, word.find('='));
+    const bool is_about_file = option == "--from" || option == "--accept-schema-change";
+    if (!is_about_file)
+      line += quote_for_shell(word) + ' ';
+    else if (option == word)
+      ++i;  // The value is a word of its own.
+  }
+  return line + "--resume";
+}
+
+int resume(const cluster_config& config) {
+  const auto work = backup::resume_cluster(admin_transport(config, {}), random_attempt_id());
+  if (!work) return report_failure("the work may still be held: " + work.error().text);
+  if ((*work).empty())
+    print_line("cluster {} holds no work", config.name);
+  else
+    print_line("cluster {} has resumed {}", config.name, *work);
+  return exit_ok;
+}
+
 /// `config` is null if and only if `options.verify_only` is set.
-int run_restore_command(const app& application, const cluster_config* config,
+int run_restore_command(const cli_context& context, const cluster_config* config,
                         const restore_command_options& options) {
+  const auto& application = context.application;
   const auto source = open_backup_file(options.from);
   if (!source) return usage_error(source.error().text);
   catch_interruptions();
@@ -266,7 +307,7 @@ int run_restore_command(const app& application, const cluster_config* config,
                                   describe_size(size),
                                   total ? fmt::format(", {} %", 100 * size.bytes / *total) : ""));
       },
-      options.accepted_schema_change};
+      options.accepted_schema_change, options.resume};
   const auto report = options.verify_only
                           ? backup::verify_backup(*source, settings)
                           : backup::restore_backup(admin_transport(*config, {}), *source, settings);
@@ -291,6 +332,9 @@ int run_restore_command(const app& application, const cluster_config* config,
     print_line(
         stderr,
         "warning: the backup was taken without --freeze, and lacks the old cluster's later writes");
+  if (!(*report).held_work.empty())
+    print_line("cluster {} holds {}; once the original cluster is frozen or gone, run:\n  {}",
+               config->name, (*report).held_work, resume_command_line(context.arguments));
   return exit_ok;
 }
 
@@ -308,7 +352,7 @@ class backup_command final : public cli_command {
                       "Save the available data even if acknowledged writes may be missing");
     command
         ->add_flag("--freeze", options_.freeze,
-                   "First stop all requests, timers and effects, in order to move to a new cluster")
+                   "First stop all requests and background work, in order to move to a new cluster")
         ->excludes("--best-effort");
     command
         ->add_flag("--unfreeze", options_.unfreeze, "Let a frozen cluster continue; take no backup")
@@ -340,25 +384,36 @@ class restore_command final : public cli_command {
 
   CLI::App* add_to(command_parser& parser) override {
     auto* command = parser.add_command("restore", "Load a backup into a running, empty cluster");
-    command->add_option("--from", options_.from, "The backup file, or - for the standard input")
-        ->required();
+    command->add_option("--from", options_.from, "The backup file, or - for the standard input");
     command->add_flag("--verify-only", options_.verify_only,
                       "Check and describe the file, without contacting a cluster");
-    command->add_option("--accept-schema-change", options_.accepted_schema_change,
-                        "Restore despite the incompatible change of stored types with this id");
+    command
+        ->add_option("--accept-schema-change", options_.accepted_schema_change,
+                     "Restore despite the incompatible change of stored types with this id")
+        ->needs("--from");
+    command
+        ->add_flag("--resume", options_.resume,
+                   "Start the effects, sends to actors, timers and singletons that a restore holds")
+        ->excludes("--verify-only");
+    parser.require(command, "--from is required", [this, command] {
+      // An empty --from, as from an unset variable, must not resume without a restore.
+      return !options_.from.empty() || (options_.resume && command->count("--from") == 0);
+    });
     command->footer(
         "The cluster may have other nodes and another replication pattern than the backed-up one,\n"
         "and the same `partitions` or a multiple. The cluster rejects requests until the restore\n"
-        "has finished. After an interruption, run the command again.");
+        "has finished. After an interruption, run the command again. The restored cluster\n"
+        "does not act on the world until --resume, which also works later, without --from.");
     target_.add_option_to(command);
     command->get_option("--admin")->excludes("--verify-only");
     return command;
   }
 
   int run() override {
-    if (options_.verify_only) return run_restore_command(context().application, nullptr, options_);
+    if (options_.verify_only) return run_restore_command(context(), nullptr, options_);
     return target_.with_cluster([this](const discovered_cluster& found) {
-      return run_restore_command(context().application, &found.config, options_);
+      if (options_.from.empty()) return resume(found.config);
+      return run_restore_command(context(), &found.config, options_);
     });
   }
 

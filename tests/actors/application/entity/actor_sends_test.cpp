@@ -2,6 +2,7 @@
 #include <understudy/alone.hpp>
 #include <understudy/steps.hpp>
 
+#include "runtime/entity/work/stored_record.hpp"
 #include "tests/actors/application/entity/backup_cluster.hpp"
 
 #include "messages/entity.capnp.h"
@@ -467,6 +468,34 @@ TEST(SequenceNumbers, FollowTheTimeAfterARestoreOfAnOlderBackup) {
   restored.advance(1s);
   ASSERT_THAT(seen.texts(), ElementsAre("lost", "new"));
   EXPECT_LT(seen.attempts.front().number, seen.attempts.back().number);
+}
+
+TEST(HeldSends, HaveTheirWholeTimeLimitAfterTheHold) {
+  outside seen;
+  sending_cluster old{seen};
+  sending_cluster restored{seen};
+  restored.restore_on_hold(*old.backup());
+  const auto send_briefly = [&](auto receiver, const char* text) {
+    restored.client_at("a")
+        .call<Note>(receiver,
+                    [text](auto request) {
+                      request.setText(text);
+                      request.setWithinMillis(4000);
+                    })
+        .wait();
+  };
+  send_briefly(us::ref<sender<pool>>{"k"}, "to an actor");
+  send_briefly(us::ref<sender<mirror>>{"k"}, "to an effect");
+  restored.advance(6s);
+  EXPECT_THAT(seen.texts(), testing::IsEmpty());
+
+  seen.respond = [](const attempt&) { throw us::unavailable{"down"}; };
+  ASSERT_EQ(restored.resume(), "");
+  restored.advance(3s);
+  EXPECT_THAT(seen.texts(), testing::IsSupersetOf({"to an actor", "to an effect"}));
+  EXPECT_EQ(restored.state<sender<mirror>>("k").getText(), "");
+  restored.advance(3s);
+  EXPECT_EQ(restored.state<sender<mirror>>("k").getText(), "to an effect: abandoned;");
 }
 
 TEST(SequenceNumbers, StayWithADeadLetterThatIsReplayedOutOfOrder) {

@@ -3,6 +3,7 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/cluster/backup/backup_agent.hpp"
+#include "actors/cluster/backup/hold.hpp"
 #include "actors/cluster/backup/restore_backup.hpp"
 #include "actors/cluster/backup/take_backup.hpp"
 #include "tests/actors/application/entity/courier_cluster.hpp"
@@ -73,10 +74,21 @@ class backup_cluster : public courier_cluster {
     return file;
   }
 
-  /// Returns the text of the error, or an empty string.
+  /// Restores without `--resume`. Returns the names of the held work.
+  std::string restore_on_hold(const std::string& file) {
+    const auto report = us::backup::restore_backup(connect(), source_of(file),
+                                                   {world().random().next(), services_});
+    EXPECT_EQ(error_text(report), "");
+    return report ? (*report).held_work : "";
+  }
+  std::string resume() {
+    return error_text(us::backup::resume_cluster(connect(), world().random().next()));
+  }
+  /// Restores with `--resume`. Returns the text of the error, or an empty string.
   std::string restore(const us::backup::byte_source& file) {
-    return error_text(
-        us::backup::restore_backup(connect(), file, {world().random().next(), services_}));
+    return error_text(us::backup::restore_backup(
+        connect(), file,
+        {.attempt_id = world().random().next(), .services = services_, .resumes = true}));
   }
   std::string restore(const std::string& file) { return restore(source_of(file)); }
   std::string unfreeze() {

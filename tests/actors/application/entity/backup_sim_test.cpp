@@ -277,6 +277,109 @@ TEST_P(Backup, AFreezeStopsTimersAndEffectsUntilItIsUndone) {
   EXPECT_THAT(error_text(source.backup({.freezes = true})), HasSubstr("--freeze needs all nodes"));
 }
 
+TEST_P(Backup, ARestoredClusterHoldsItsTimersAndEffectsUntilItIsResumed) {
+  backup_cluster source{options()};
+  source.probe(us::ref<mailer>{}).on<Mail>([](auto mail) { mail.fail("no connection"); });
+  ASSERT_TRUE(source.call_source<Mail>("x", [](auto) {}).done());
+  ASSERT_TRUE(source.arm("x", 2000).done());
+  const auto file = source.backup();
+  ASSERT_EQ(error_text(file), "");
+
+  backup_cluster target{options()};
+  int attempts = 0;
+  target.probe(us::ref<mailer>{}).on<Mail>([&](auto) { ++attempts; });
+  EXPECT_EQ(target.restore_on_hold(*file), "its effects and timers");
+  for (const auto& node : target.nodes()) target.node(node).kill();
+  for (const auto& node : target.nodes()) target.node(node).start();
+  target.advance(5s);
+  ASSERT_TRUE(target.emit("x", "y").done());
+  target.advance(2s);
+  EXPECT_EQ(attempts, 0);
+  EXPECT_EQ(target.state<courier::source>("x").getRings(), 0u);
+  EXPECT_EQ(target.state<sink>("y").getCount(), 1u) << "messages stay within the cluster";
+  us::simulated_console console{target.world(), us::simulated_config("counter")};
+  EXPECT_THAT(console.status(), HasSubstr("the restored cluster holds its effects and timers"));
+
+  ASSERT_EQ(target.resume(), "");
+  target.advance(3s);
+  EXPECT_EQ(attempts, 1);
+  EXPECT_EQ(target.state<courier::source>("x").getRings(), 1u);
+  EXPECT_THAT(console.status(), testing::Not(HasSubstr("cluster holds")));
+}
+
+TEST_P(Backup, CarriesTheIdempotencyKeysToEveryPattern) {
+  const auto add_once = [](backup_cluster& cluster, std::uint64_t key) {
+    const auto fill = [](auto add) { add.setAmount(5); };
+    const auto call =
+        cluster.client_at("b").call<Add>(us::ref<sink>{"x"}, fill, {.idempotency_key = key}).wait();
+    return call.done() ? call.reply().getCount() : 0;
+  };
+  constexpr std::uint64_t keys = 8;  // Enough for both values of the top bit.
+  backup_cluster source{options()};
+  for (std::uint64_t key = 1; key <= keys; ++key) ASSERT_EQ(add_once(source, key), 5 * key);
+  const auto file = source.backup({.freezes = true});
+  ASSERT_EQ(error_text(file), "");
+  for (const auto pattern : backup_patterns) {
+    backup_cluster target{{.partitions = 4, .replication = pattern}};
+    ASSERT_EQ(target.restore(*file), "");
+    for (std::uint64_t key = 1; key <= keys + 1; ++key) EXPECT_EQ(add_once(target, key), 5 * key);
+  }
+}
+
+TEST(BackupOfRecords, NeedsNoResume) {
+  const auto plain = [] {
+    return us::app{.name = "plain", .services = {us::service{"courier"}, record_counter_service()}};
+  };
+  backup_cluster source{{}, plain};
+  source.fill(1);
+  backup_cluster target{{}, plain};
+  EXPECT_EQ(target.restore_on_hold(*source.backup()), "");
+}
+
+/// Lists the epochs of its running instances.
+struct fenced_writer : us::actor {
+  using messages = us::list<Note>;
+  explicit fenced_writer(std::set<std::uint64_t>* to) : running(to) {}
+  void start() { running->insert(start_context().epoch.value); }
+  void stop() { running->erase(start_context().epoch.value); }
+  void on(Note::Reader) {}
+
+  std::set<std::uint64_t>* running;
+};
+
+TEST(BackupOfSingletons, OnlyOneClusterRunsThemAndTheirEpochsGrow) {
+  std::set<std::uint64_t> running;
+  const auto program = [&running] {
+    auto application = courier_and_counter_app();
+    application.actors.push_back(us::on_one_node<fenced_writer>("writer", &running));
+    return application;
+  };
+  std::uint64_t highest = 0;
+  const auto expect_new_epoch = [&](backup_cluster& cluster) {
+    ASSERT_TRUE(cluster.advance_until([&] { return !running.empty(); }, 10s));
+    EXPECT_GT(*running.begin(), std::exchange(highest, *running.rbegin()));
+  };
+  backup_cluster source{{}, program};
+  expect_new_epoch(source);
+  const auto file = source.backup({.freezes = true});
+  ASSERT_EQ(error_text(file), "");
+  source.advance(2s);
+  EXPECT_THAT(running, testing::IsEmpty());
+
+  backup_cluster target{{}, program};
+  EXPECT_THAT(target.restore_on_hold(*file), HasSubstr("singleton writer"));
+  target.advance(2s);
+  EXPECT_THAT(running, testing::IsEmpty());
+  ASSERT_EQ(target.resume(), "");
+  expect_new_epoch(target);
+
+  // The operator gives up the move.
+  ASSERT_EQ(error_text(target.backup({.freezes = true})), "");
+  source.advance(10s);
+  ASSERT_EQ(source.unfreeze(), "");
+  expect_new_epoch(source);
+}
+
 TEST_P(Backup, WithFreezeFailsIfAPartitionHasContinued) {
   backup_cluster source{options()};
   source.before_call = [&, is_done = false](auto&, step action) mutable {

@@ -124,7 +124,7 @@ TEST(Retries, FollowTheRecordsOfAnOpenRequest) {
   EXPECT_EQ(cluster.state<flows::desk>("k").getCount(), 2u);
 }
 
-TEST(Retries, AreUnknownAfterARestore) {
+TEST(Retries, AreUnknownAfterARestoreUnlessTheBackupHasTheirKey) {
   std::string file;
   {
     desk_cluster old;
@@ -137,7 +137,8 @@ TEST(Retries, AreUnknownAfterARestore) {
   for (const auto& name : larger.nodes()) larger.node(name).crash();
   for (const auto& name : larger.nodes()) larger.node(name).start();
   larger.advance(10s);
-  expect_forgotten(larger.ask({.idempotency_key = 1, .retry_age_ms = 60'000}));
+  EXPECT_EQ(larger.ask({.idempotency_key = 1, .retry_age_ms = 60'000}).reply().getCount(), 1u);
+  expect_forgotten(larger.ask({.idempotency_key = 4, .retry_age_ms = 60'000}));
   EXPECT_TRUE(larger.ask<flows::desk>({.idempotency_key = 2, .timeout = 1s, .retry_age_ms = 60'000})
                   .accepted());
   EXPECT_EQ(larger.ask({.idempotency_key = 3, .retry_age_ms = 1}).reply().getCount(), 2u)

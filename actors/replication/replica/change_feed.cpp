@@ -143,7 +143,7 @@ void change_feed::start_export(const std::shared_ptr<snapshot_export>& snapshot)
   export_ = snapshot;
 
   // The scan skips later keys. These would make a retry skip a write that the snapshot lacks.
-  if (keys_.table != nullptr) snapshot->next_keys = keys_.table->begin_scan();
+  snapshot->next_keys = keys_.table->begin_scan();
 }
 
 result<std::string> change_feed::read_export(snapshot_export& snapshot) {

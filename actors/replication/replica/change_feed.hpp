@@ -28,7 +28,7 @@ class change_feed {
  public:
   /// `hook` may be null. `records` and `keys` must stay usable while the feed is not suspended.
   change_feed(node_ptr node, std::string service, partition_id partition, commit_hook hook,
-              std::unique_ptr<committed_records> records, exported_keys keys = {});
+              std::unique_ptr<committed_records> records, exported_keys keys);
   change_feed(change_feed&&) = delete;
 
   const committed_records& records() const { return *records_; }

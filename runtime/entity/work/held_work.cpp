@@ -23,7 +23,8 @@ std::size_t extend_limit(outbox& records, section part, const std::string& name,
   auto read_bytes = limit.bytes().size();
   const auto now_ms = records.records().now_ms();
   const auto held_ms = now_ms - std::max(since_ms, limit->getCreatedMillis());
-  if (held_ms <= 0 || part == section::timer) return read_bytes;
+  const bool is_limit = part == section::procedure || is_time_limit(*limit);
+  if (held_ms <= 0 || !is_limit) return read_bytes;
 
   // The new time of creation keeps a repeated request from adding the same time again.
   const auto due_ms = std::min(limit->getDueMillis(), INT64_MAX - held_ms) + held_ms;

@@ -42,6 +42,10 @@ std::optional<executed_requests::outcome> executed_requests::find_by_idempotency
       .fingerprint = get_u64(bytes + result_fingerprint_offset)};
 }
 
+exported_keys executed_requests::exported() const {
+  return {.table = &keys_, .fingerprint_offset = result_fingerprint_offset};
+}
+
 void executed_requests::record_outcome(session_id id, request_sequence sequence, outcome stored,
                                        crdt::hlc_timestamp now) {
   // The first outcome is final.

@@ -16,6 +16,7 @@
 #include "actors/replication/multi_writer/requests/request_metadata.hpp"
 #include "actors/replication/replica/requests/idempotency_table.hpp"
 #include "actors/replication/replica/requests/session_table.hpp"
+#include "actors/replication/replica/snapshots/key_export.hpp"
 
 #include <algorithm>
 #include <cstddef>
@@ -59,6 +60,8 @@ class executed_requests {
                     const request_metadata& metadata);
   idempotency_table& keys() { return keys_; }
   const idempotency_table& keys() const { return keys_; }
+  /// Describes the keys for a backup.
+  exported_keys exported() const;
   /// Records the outcome of a fresh request. `now` is the replica's latest timestamp.
   void record_outcome(session_id session, request_sequence sequence, outcome stored,
                       crdt::hlc_timestamp now);

@@ -388,14 +388,15 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   // The request is logged for the loss journal, unless the entry would become too large.
   const bool fits =
       body_.size() <= (store_.log().is_full() ? bytes + entry_overhead_bytes : bytes_max - bytes);
-  const request_metadata metadata{.session = batch.session(),
-                                  .sequence = reply.sequence,
-                                  .type = fits ? request.getType() : 0,
-                                  .body = fits ? std::string_view{body_} : std::string_view{},
-                                  .idempotency_key = idempotency.idempotency_key,
-                                  .fingerprint = idempotency.fingerprint,
-                                  .reply = kept_reply(ran.reply, holder, key_kind::lasting),
-                                  .owner = holder.number()};
+  const request_metadata metadata{
+      .session = batch.session(),
+      .sequence = reply.sequence,
+      .type = fits ? request.getType() : 0,
+      .body = fits ? std::string_view{body_} : std::string_view{},
+      .idempotency_key = idempotency.idempotency_key,
+      .fingerprint = idempotency.fingerprint,
+      .reply = kept_reply(reply_for_retries(request, ran.reply), holder, key_kind::lasting),
+      .owner = holder.number()};
 
   // 5. Peers with a full disk receive the log up to the last delete, so note its position.
   if (view.has_changes() && view.counts_as_delete()) last_delete_index_ = store_.log().next_index();

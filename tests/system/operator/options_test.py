@@ -58,6 +58,7 @@ class Options(unittest.TestCase):
                 ("entities list order", "--stuck 1s", "--unfinished", "--step a", "--needs-step a"),
                 ("users remove bob", "--file f", "--data d", admin), ("settings apply", "--data d", admin),
                 ("restore --from f", "--verify-only", admin), ("losses --data d", "--json", "--replay"), ("losses", "--data d", admin),
+                ("restore --from f", "--verify-only", "--resume"),
                 ("backup", "--unfreeze", "--to f"), ("backup --to f", "--freeze", "--best-effort"),
                 ("dead-letters discard", "0-1", "--all"), ("pending park partners", "--key a", "--key b"), ("nodes token", "--uses 2", "--replace b"),
                 *(("nodes token", each, "--list", "--revoke-all", revoke) for each in ("--authority d", "--uses 2", "--host h", "--replace b"))):
@@ -67,7 +68,7 @@ class Options(unittest.TestCase):
     def test_an_incomplete_command_is_refused(self):
         for command, text in (("entities send product Restock", "exactly one"), ("pending list --key a", "--key"), ("recover --lost b,", "--lost"),
                               ("dead-letters replay", "--all"), ("nodes pause c", "c"), ("nodes drian c", "drain"), ("entities", "inspect"),
-                              ("entities fail order o", "--reason"), ("backup --freeze", "--to"),
+                              ("entities fail order o", "--reason"), ("backup --freeze", "--to"), ("restore", "--from"),
                               ("lead -n a --partition 010", "zeros"), ("pending park partners --key -cf", "--key"),
                               ("pending park partners --key --discard", "--key"), ("pending park --key= partners", "--key")):
             self.expect_refusal(command.split(), text)

@@ -138,8 +138,8 @@ TEST_F(BackupCommands, ProtectTheFileAndTheCluster) {
   fs::create_symlink("/proc/self/fd/1", directory / "output");
   const auto to = "backup --to " + directory.string();
   EXPECT_EQ(source_.command("a", to + "/link").code, 0);
-  (void)source_.command(
-      "a", to + "/output 2>/dev/null >" + (directory / "redirected").string() + "; true");
+  const auto redirection = " >" + (directory / "redirected").string() + " 2>/dev/null #";
+  EXPECT_EQ(source_.command("a", to + "/output -c " + source_.config_file() + redirection).code, 0);
   for (const auto* name : {"link", "output"}) EXPECT_TRUE(fs::is_symlink(directory / name));
   for (const auto* name : {"behind", "redirected"})
     EXPECT_EQ(

@@ -64,19 +64,20 @@ def test_origins(cluster, allowed_port, other_port):
                      .then(result => window.result = result)""", cluster.url("a") + path)
         return wait_for("a response", lambda: page.run("return window.result"))
 
-    write = """method: "POST", body: '{"count":1}', headers: {"Idempotency-Key": location.port, "Understudy-Retry-Age": "1",
-               "Understudy-Caller": "mia", "Understudy-Groups": "managers"}"""
+    cluster.request("a", "POST", "/api/v1/services/orders/product/jam/Restock", {"count": 2, "price": 1}, MANAGER)
+    write = """method: "POST", body: '{"sku":"jam","count":1,"total":1}',
+               headers: {"Idempotency-Key": location.port, "Understudy-Retry-Age": "1", Prefer: "wait=60"}"""
     with contextlib.closing(Browser(cluster.directory)) as page:
         page.open("about:blank")
         for port, is_allowed in ((allowed_port, True), (other_port, False)):
             handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=cluster.directory / "a")
             threading.Thread(target=http.server.ThreadingHTTPServer(("127.0.0.1", port), handler).serve_forever, daemon=True).start()
             page.command("/url", {"url": f"http://127.0.0.1:{port}/"})
-            check(fetch(page, "api/v1/services/orders/product/jam/Restock", write), 200 if is_allowed else "blocked", "a write")
+            check(fetch(page, f"api/v1/services/orders/order/{port}/Place", write), 200 if is_allowed else "blocked", "a write")
             check(fetch(page, "api/v1/services/orders/product/none"), 404 if is_allowed else "blocked", "an error")
             check(fetch(page, "api/v1/services/orders/order/o/Place?id=1", 'method: "DELETE"'), 404 if is_allowed else "blocked", "a DELETE")
             check(fetch(page, "api/v1/status"), "blocked", "the status")
-    check(cluster.request("a", "GET", "/api/v1/services/orders/product/jam")[1], {"stock": 1, "price": 0}, "the stock")
+    check(cluster.request("a", "GET", "/api/v1/services/orders/product/jam")[1], {"stock": 1, "price": 1}, "the stock")
     check(cluster.request("a", "POST", "/api/v1/nodes/pause", {}, {"Origin": f"http://127.0.0.1:{allowed_port}"})[0], 403, "an operator's path")
 
 

@@ -68,7 +68,7 @@ class Rules(unittest.TestCase):
     def test_a_key_may_look_like_syntax(self):
         for key in ("[a,b]", "++", "{}", "--all", "list", "..", "a//b", "-"):
             self.restock(key)
-            self.assertIn('{"stock":1,', self.command("entities", "inspect", "--", "product", key))
+            self.assertIn('"stock":1}', self.command("entities", "inspect", "--", "product", key))
 
     def test_the_advice_for_a_rule_can_be_pasted(self):
         for key in ("x$(echo y)", "k Restock", "--", "it's\\n", "a\n'\\"):

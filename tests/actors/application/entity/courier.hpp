@@ -131,7 +131,7 @@ struct source : us::entity<Source> {
   void record(const Answer& result) {
     edit().setAnswered(read().getAnswered() + 1);
     edit().setRejected(read().getRejected() + (result.done() ? 0 : 1));
-    edit().setLastReply(result.reply().getCount());
+    edit().setLastReply(result.done() ? result.reply().getCount() : 0);
     edit().setLastError(result.error_message());
     if (result.has_internal_error()) edit().setBugs(read().getBugs() + 1);
   }

@@ -509,6 +509,7 @@ struct replaced_work : us::steps<replaced_work, Notes> {
   void on(Start::Reader) { start_steps(); }
   void work() { send<Work>(us::ref<outside>{}); }
   void on(Release::Reader) {
+    require_step("work");
     send<Undo>(us::ref<outside>{});
     next();
   }

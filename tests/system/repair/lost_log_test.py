@@ -118,6 +118,18 @@ class LostLog(unittest.TestCase):
     def test_the_only_replica_continues_with_a_snapshot_that_is_ahead_of_its_log(self):
         self.assertGreater(self.check_the_only_replica_waits_for_the_operator(ROCKSDB, 200), 100)
 
+    def test_a_recovery_that_leaves_the_cluster_unavailable_fails(self):
+        with quorum_cluster(LEADERLESS, "ab") as cluster:
+            cluster.start("ab")
+            cluster.wait_until_settled()
+            cluster.add_keys(90)
+            cluster.kill_all()
+            shutil.rmtree(cluster.directory / "a" / "kv")
+            overwrite(segments_of(cluster, "b")[-1], 200, lambda rest: bytes([rest[0] ^ 4]))
+            cluster.start("ab")
+            cluster.wait_until("the outage", lambda: "damaged" in verdict_of(cluster, "b")["reason"])
+            self.assertIn("the cluster is still unavailable", cluster.command("recover --yes", code=1))
+
     def test_a_last_copy_degrades_the_verdict_until_it_is_deleted(self):
         with quorum_cluster("") as cluster:
             cluster.start("abc")

@@ -388,7 +388,7 @@ result<std::shared_ptr<capnp::MessageBuilder>> parse_invoke(const entity_target&
   // Decode the client's request directly into the body of the Invoke.
   auto request =
       invoke->getRoot<message::Invoke>().getBody().initAs<capnp::DynamicStruct>(handler->request);
-  if (body.is_posted || !body.bytes.empty()) {
+  if (body.is_posted || body.is_capnp || !body.bytes.empty()) {
     const auto parsed =
         body.is_capnp ? from_capnp(body.bytes, request) : from_json_body(body.bytes, request);
     if (!parsed) return parsed.error();

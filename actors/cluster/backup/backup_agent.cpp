@@ -287,9 +287,15 @@ class backup_agent final : public node_actor {
 
   // -- The hold
 
+  std::vector<std::string> singleton_names() const {
+    std::vector<std::string> names;
+    for (const auto& each : node().entity_host->actors())
+      if (each.is_singleton) names.push_back(each.name);
+    return names;
+  }
+
   void describe_hold(const cluster_view& view, BackupReply::Hold::Builder out) const {
-    std::vector<std::string> singletons;
-    for (const auto& each : config_->singletons) singletons.push_back(each.name);
+    const auto singletons = singleton_names();
     out.setProgramWork(describe_work(*node().entity_host, singletons));
     out.setHasSingletons(!singletons.empty());
     out.setVersion(view.hold.version);
@@ -322,9 +328,10 @@ class backup_agent final : public node_actor {
         reply.setSingleton(running);
       }));
     };
-    if (position == config_->singletons.size()) return finish("");
+    const auto singletons = singleton_names();
+    if (position == singletons.size()) return finish("");
 
-    const auto singleton = config_->singletons[position].name;
+    const auto& singleton = singletons[position];
     ask<message::StatusRequest, message::ServiceStatus>(
         {node().id, replica_key(singleton)}, node().timing.heartbeat_timeout, [](auto) {},
         [this, view, position, respond, finish, singleton](const auto& reply) {

@@ -489,6 +489,7 @@ TEST(HeldSends, HaveTheirWholeTimeLimitAfterTheHold) {
   restored.advance(6s);
   EXPECT_THAT(seen.texts(), testing::IsEmpty());
 
+  restored.allow_failure("down");
   seen.respond = [](const attempt&) { throw us::unavailable{"down"}; };
   ASSERT_EQ(restored.resume(), "");
   restored.advance(3s);

@@ -1,4 +1,6 @@
 // Tests backup and restore in the simulated cluster, with every replication pattern.
+#include <understudy/steps.hpp>
+
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/crashes/parking.hpp"
@@ -334,6 +336,36 @@ TEST(BackupOfRecords, NeedsNoResume) {
   source.fill(1);
   backup_cluster target{{}, plain};
   EXPECT_EQ(target.restore_on_hold(*source.backup()), "");
+}
+
+/// Waits for four seconds, and then counts that its flow has ended.
+struct waiter : us::steps<waiter, counter::Total> {
+  using requests = us::list<Repair>;
+  static constexpr bool public_state = true;
+  static auto plan() { return std::array{step{"wait", &waiter::await}.within(4s)}; }
+
+  void on(Repair::Reader) { start_steps(); }
+  void await() { wait(); }
+  void finished(const us::ending&) { edit().setValue(1); }
+};
+
+TEST(BackupOfEntities, HeldTimeDoesNotCountTowardTheLimitOfAStep) {
+  const auto program = [] {
+    auto application = courier_and_counter_app();
+    application.services.front().add<waiter>("waiter");
+    return application;
+  };
+  backup_cluster source{{}, program};
+  ASSERT_TRUE(source.client_at("a").call<Repair>(us::ref<waiter>{"x"}).wait().done());
+  const auto file = source.backup();
+  backup_cluster target{{}, program};
+  target.restore_on_hold(*file);
+  target.advance(10s);
+  ASSERT_EQ(target.resume(), "");
+  target.advance(3s);
+  EXPECT_EQ(target.state<waiter>("x").getValue(), 0);
+  target.advance(3s);
+  EXPECT_EQ(target.state<waiter>("x").getValue(), 1);
 }
 
 /// Lists the epochs of its running instances.

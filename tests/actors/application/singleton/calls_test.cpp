@@ -517,7 +517,11 @@ TEST_P(ActorCalls, DropOnlyTheJobsThatNobodyAwaits) {
       if (disconnects) from.disconnect();
       cluster.advance(2500ms);
       EXPECT_EQ(record.jobs - 4, each.second) << &each - cases << " " << disconnects;
-      EXPECT_TRUE(each.second == 1 || call.rejected()) << &each - cases << " " << disconnects;
+      // After the call of Take, which may have written, the handler's rejection is unknown.
+      const bool has_taken = &each == &cases[1] || &each == &cases[2];
+      const bool is_refused =
+          has_taken ? call.unknown() && call.reason() == message::Reason::FAILED : call.rejected();
+      EXPECT_TRUE(each.second == 1 || is_refused) << &each - cases << " " << disconnects;
     }
 }
 

@@ -40,6 +40,7 @@
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/frontend.hpp"
 #include "actors/node/settings_agent.hpp"
+#include "actors/node/validate_partitioning.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
@@ -459,6 +460,10 @@ bool is_plain_path(std::string_view path) {
 /// plan that all nodes of the program have in common.
 caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
                              const starting_node_ptr& node) {
+  if (const auto placed = validate_partitioning(shared.application, *shared.config, node->ports);
+      !placed)
+    throw config_error{placed.error().text};
+
   // Load what the actors need from the disk. The view shows whether this version may start.
   const auto complete = with_all_groups(*shared.config, shared.application, *node);
   auto versions = metadata::load_first_view(*node, complete, *shared.schemas);

@@ -3,7 +3,6 @@
 #include "actors/node/components.hpp"
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/program.hpp"
-#include "actors/node/validate_partitioning.hpp"
 #include "actors/replication/leader_follower/group.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/coverage.hpp"
@@ -246,10 +245,6 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   if (is_foreign)
     if (const auto valid = validate_data_directory(listed, *node->ports.disk); !valid)
       throw std::runtime_error{valid.error().text};
-  // No version changes its partitioning, so no fault may make a record look misplaced.
-  if (!is_foreign && !outside.has_faulty_code)
-    if (const auto placed = validate_partitioning(application, started, node->ports); !placed)
-      world_.fail(placed.error().text);
   if (has_retention(started, retention_that_fails_an_actor))
     application.actors.push_back(on_each_node<unstartable_actor>("unstartable"));
   if (std::ranges::count(versions_, settings_text_of(started), settings_text_of) == 0)

@@ -20,7 +20,6 @@
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/host/shutdown_manager.hpp"
 #include "actors/node/program.hpp"
-#include "actors/node/validate_partitioning.hpp"
 #include "actors/node/vip_setup.hpp"
 #include "actors/service_api/openapi.hpp"
 #include "runtime/config_file/command_line.hpp"
@@ -75,8 +74,6 @@ class app_assembly final : public node_assembly {
   status prepare(const node_ptr& node) override {
     // Refuse a directory that contradicts the configuration before any actor opens it.
     if (auto valid = validate_data_directory(config_, *node->ports.disk); !valid) return valid;
-    if (auto placed = validate_partitioning(application_, config_, node->ports); !placed)
-      return placed;
     if (auto published = metadata::publish_first_view(*node, config_); !published) return published;
     if (const auto& settings = node->access.settings)
       prepare_changes(*settings, application_, options_);

@@ -2,7 +2,6 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/program.hpp"
-#include "actors/node/validate_partitioning.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
@@ -492,13 +491,8 @@ class ChangedPartitioning : public testing::TestWithParam<us::replication_patter
   std::string refusal_of(bool groups_carts, const std::string& accepted = "") {
     auto config = us::simulated_config("shop", options_);
     us::edit_origin(config).accepted_schema_change = accepted;
-    const auto program = basket_app(groups_carts);
     auto& node = cluster_.node("a");
-    node.set_next_program([program, config](auto& system, const auto& context) {
-      if (const auto placed = us::validate_partitioning(program, config, context->ports); !placed)
-        throw std::runtime_error{placed.error().text};
-      return us::make_program(program, config)(system, context);
-    });
+    node.set_next_program(us::make_program(basket_app(groups_carts), config));
     node.upgrade();
     node.restart();
     return node.run_until([&] { return !node.running(); }, 1s) ? node.exit_message() : "";

@@ -136,7 +136,7 @@ class Releases(unittest.TestCase):
 
         moved.rename(shop.config)
         shop.processes["a"] = subprocess.Popen([shop.program, "run", "--config", "../cluster.toml"], cwd=moved.parent,
-                                               stdout=subprocess.DEVNULL)
+                                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.assertEqual((shop.parcel(), os.listdir(moved.parent)), (SHIPPED, []))
 
     def test_a_refusal_has_the_same_exit_code_before_the_first_view(self):

@@ -4,10 +4,12 @@
 #include "runtime/config_file/group_tables.hpp"
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/core/config/address_config.hpp"
+#include "runtime/core/config/file_paths.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/health_checks/check_reader.hpp"
 
 #include <algorithm>
+#include <filesystem>
 
 namespace guard {
 
@@ -96,6 +98,21 @@ void read_servers(const toml_reader& file, config& out) {
   }
 }
 
+/// Resolves the `program` of the hook `key`. A name without a slash is searched in PATH.
+std::string locate_program(const toml_reader& from, const char* key, const std::string& program) {
+  if (program.find('/') == std::string::npos) return program;
+  auto path = understudy::path_from_file(*from.location(key).file, program);
+  if (const auto part = understudy::find_shell_syntax(path); !part.empty())
+    from.fail(key, "only a shell would expand \"" + part + "\"; write the path in full");
+
+  // Otherwise the mistake would show only at a takeover.
+  std::error_code ignored;
+  if (!std::filesystem::exists(path, ignored) && std::filesystem::exists(program, ignored))
+    from.fail(key, "a relative path starts at the directory of this file; write \"" +
+                       std::filesystem::absolute(program, ignored).string() + "\"");
+  return path;
+}
+
 void read_hooks(const toml_reader& file, hook_settings& out) {
   const auto from = file.table("hook");
   if (!from) return;
@@ -104,6 +121,7 @@ void read_hooks(const toml_reader& file, hook_settings& out) {
     auto command = from->strings_or(key, {});
     if (from->has(key) && (command.empty() || command.front().empty()))
       from->fail(key, "names no program; add one, or remove this key");
+    if (!command.empty()) command.front() = locate_program(*from, key, command.front());
     return command;
   };
   out.active = read_command("active");

@@ -68,6 +68,15 @@ active = ["/usr/local/bin/notify", "x"]
   EXPECT_EQ((*read).hooks.active.size(), 2u);
 }
 
+TEST(GuardConfig, ResolvesPathsAgainstTheFile) {
+  const auto read = parse(valid_config + "[hook]\nactive = ['hooks/up', 'a/b']\npassive = ['true']",
+                          "/etc/guard/guard.toml");
+  ASSERT_TRUE(read) << read.error().text;
+  EXPECT_EQ((*read).cluster.nodes[0].data, "/etc/guard/data/a");
+  EXPECT_EQ((*read).hooks.active, (std::vector<std::string>{"/etc/guard/hooks/up", "a/b"}));
+  EXPECT_EQ((*read).hooks.passive.front(), "true");
+}
+
 TEST(GuardConfig, NeedsNoInterfaceWithAnEmptyListOfAddresses) {
   auto text = config_with("[\"10.0.0.100/24\", \"fd00::100/64\"]", "[]");
   EXPECT_EQ(error_of(text.erase(text.rfind("interface"))), "");

@@ -104,10 +104,12 @@ TEST(Includes, FollowTheOrderOfTheFolderTable) {
     ASSERT_NE(own, nullptr) << file.path << ": add its folder to cmake/folders.txt";
     std::set<std::string> includes;
     collect_includes(file, includes);
-    // The one exception: execute() reports the bugs and crashes of handlers to the node.
+    // The one exception: execute() reports the bugs and crashes of handlers to the node, and asks
+    // it for the service's settings.
     if (file.path == "runtime/service/execute.cpp")
       std::erase_if(includes, [](const std::string& each) {
-        return each == "runtime/node/context.hpp" || each.starts_with("runtime/node/crashes/");
+        return each == "runtime/node/context.hpp" || each.starts_with("runtime/node/crashes/") ||
+               each == "runtime/node/settings/node_settings.hpp";
       });
     for (const auto& include : includes) {
       const auto* row = row_of(include);

@@ -65,11 +65,11 @@ TEST_P(PartitionBoundary, NeitherARequestNorAPeriodicTaskWritesOutsideItsPartiti
   const auto transfer = cluster.client_at("a").call<Transfer, Balance>([](Transfer::Builder) {});
   cluster.advance(1s);
   EXPECT_EQ(transfer.outcome(), outcome_kind::rejected);
-  EXPECT_THAT(transfer.error_message(), testing::HasSubstr("\"a\""));
+  EXPECT_THAT(transfer.error_message(), testing::HasSubstr("declare_keys()"));
   EXPECT_THAT(transfer.error_message(), testing::HasSubstr("\"user:1000\""));
   EXPECT_EQ(deposit(payer, 0), 100);
   EXPECT_EQ(deposit(payee, 0), 0);
-  EXPECT_GT(cluster.world().timeline().count("periodic task of bank cannot write outside"), 0u);
+  EXPECT_GT(cluster.world().timeline().count("periodic task of bank cannot read outside"), 0u);
 }
 
 INSTANTIATE_TEST_SUITE_P(AllPatterns, PartitionBoundary,

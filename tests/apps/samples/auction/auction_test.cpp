@@ -82,7 +82,7 @@ TEST(Account, TakesDepositsOnlyFromACashier) {
 
 TEST(Account, KeepsTheBalanceWithinItsLimits) {
   us::alone<account> ann{"ann"};
-  EXPECT_TRUE(ann.call<Deposit>(amount(10)).done());
+  EXPECT_TRUE(ann.as("cat", {"cashiers"}).call<Deposit>(amount(10)).done());
   EXPECT_TRUE(ann.call<Deposit>(amount(-1)).rejected());
   EXPECT_TRUE(ann.call<Deposit>(amount(account::balance_max)).rejected());
   EXPECT_TRUE(ann.call<Pay>(amount(11)).rejected());

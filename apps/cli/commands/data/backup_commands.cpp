@@ -332,9 +332,11 @@ int run_restore_command(const cli_context& context, const cluster_config* config
     print_line(
         stderr,
         "warning: the backup was taken without --freeze, and lacks the old cluster's later writes");
-  if (!(*report).held_work.empty())
-    print_line("cluster {} holds {}; once the original cluster is frozen or gone, run:\n  {}",
-               config->name, (*report).held_work, resume_command_line(context.arguments));
+  if (!(*report).held_work.empty()) {
+    print_line("cluster {} holds {}; once the original cluster is frozen or gone, run:",
+               config->name, (*report).held_work);
+    print_line("  {}", resume_command_line(context.arguments));
+  }
   return exit_ok;
 }
 

@@ -174,6 +174,7 @@ struct Flow {
     undoStartMillis @15 :Int64;
     undoEndMillis @16 :Int64;
     endedBy @17 :UInt64;     # The type id of the request whose handler has called next(), or 0.
+    hasFollowUp @18 :Bool;   # True once the handler of an answer has sent again or set a timer.
   }
 }
 

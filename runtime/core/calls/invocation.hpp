@@ -66,7 +66,7 @@ class step_control {
   virtual void fail(std::string reason, std::string code) = 0;
   virtual void wait() = 0;
   virtual void require(std::string_view name) = 0;
-  virtual std::string current() = 0;
+  virtual std::string current() const = 0;
 
  protected:
   ~step_control() = default;

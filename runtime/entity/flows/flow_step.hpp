@@ -75,6 +75,7 @@ struct flow_step {
   period run = {};
   period undo = {};
   std::uint64_t ended_by = 0;
+  bool has_follow_up = false;
 };
 
 }  // namespace understudy::entities

@@ -211,12 +211,7 @@ void step_runner::start() {
   is_interrupted_ = false;
 }
 
-std::string step_runner::current() {
-  has_asked_for_step_ = true;
-  return running_step();
-}
-
-std::string step_runner::running_step() const {
+std::string step_runner::current() const {
   // No step is running while its function is only due.
   if (phase_ != phase::RUNNING || steps_.empty() || due_ != function::NONE) return {};
   return shown_step_name(entity_, steps_.back().name);
@@ -226,7 +221,7 @@ void step_runner::require(std::string_view name) {
   const auto refusal = [&] {
     return rejected{"this " + entity_.name + " is not at the step \"" + std::string{name} + '"'};
   };
-  if (running_step() != name) throw refusal();
+  if (current() != name) throw refusal();
   if (name.empty()) return;
 
   // The running code joins the step, unless next() has already asked the step to end.
@@ -241,7 +236,7 @@ void step_runner::refuse(const std::string& text) const {
 }
 
 flow_step* step_runner::join_step() {
-  if (binding_ == binding::outside && !running_step().empty()) {
+  if (binding_ == binding::outside && !current().empty()) {
     // An answer or a timer from outside the steps could arrive at any step, and end the wrong one.
     if (cause_ != cause::request)
       throw std::logic_error{entity_.name +
@@ -271,9 +266,10 @@ void step_runner::check_meant_for(const flow_step& step) {
   const auto ended = std::ranges::find(steps_, type, &flow_step::ended_by);
   if (type != 0 && ended != steps_.end())
     throw refusal(*ended, "has already been ended by such a request");
-  if (has_asked_for_step_ || step.is_waiting) return;
-  if (work_.awaits_answer(step.number, step.cancelled_through))
-    throw refusal(step, "waits for an answer, and not for a request");
+  // The timer of a follow-up, such as the pause before a retry, waits for no request either.
+  if (step.is_waiting) return;
+  if (step.has_follow_up || work_.awaits_answer(step.number, step.cancelled_through))
+    throw refusal(step, "waits for its own work, and not for a request");
 }
 
 void step_runner::next() {
@@ -375,6 +371,7 @@ void step_runner::claim_work(flow_step* step) {
       return std::nullopt;
     }
     if (step == nullptr) return step_tag{};
+    step->has_follow_up |= cause_ == cause::answer;
 
     // Sends are numbered, so that the step can cancel those up to a position.
     if (!is_timer) ++step->sent;
@@ -732,7 +729,8 @@ step_runner::step_runner(const detail::receiver_info& entity, message::Flow::Rea
                       .has_abandoned_child = each.getHasAbandonedChild(),
                       .run = {each.getStartMillis(), each.getEndMillis()},
                       .undo = {each.getUndoStartMillis(), each.getUndoEndMillis()},
-                      .ended_by = each.getEndedBy()});
+                      .ended_by = each.getEndedBy(),
+                      .has_follow_up = each.getHasFollowUp()});
   for (const auto each : stored.getUpcoming()) upcoming_.emplace_back(each);
 }
 
@@ -776,6 +774,7 @@ void step_runner::write(message::Flow::Builder out) const {
     listed.setUndoStartMillis(each->undo.start_ms);
     listed.setUndoEndMillis(each->undo.end_ms);
     listed.setEndedBy(each->ended_by);
+    listed.setHasFollowUp(each->has_follow_up);
     ++each;
   }
 }

@@ -83,7 +83,7 @@ class step_runner final : public detail::step_control {
   void fail(std::string reason, std::string code) override;
   void wait() override;
   void require(std::string_view name) override;
-  std::string current() override;
+  std::string current() const override;
 
   /// Makes the running code a part of the step that has sent `input`, an answer or a timer.
   void on_input(message::StoredMessage::Reader input);
@@ -142,8 +142,6 @@ class step_runner final : public detail::step_control {
   /// Makes the running code a part of the step `number`, or of none for 0.
   void bind_to(std::uint64_t number);
   bool is_late() const { return binding_ == binding::late; }
-  /// Returns the shown name of the running step, or an empty string.
-  std::string running_step() const;
   flow_step* owner();
   flow_step& last_unsettled();
   /// Returns the final step that has started and may act or have acted, or null.
@@ -198,7 +196,6 @@ class step_runner final : public detail::step_control {
   binding binding_ = binding::outside;
   std::uint64_t owner_ = 0;  ///< The number of the step, unless the binding is `outside`.
   intent intent_ = intent::none;
-  bool has_asked_for_step_ = false;  ///< True if the running code has called current().
   /// Why the step fails, unless the running code says otherwise.
   std::optional<step_failure> failure_;
 };

@@ -43,7 +43,7 @@ struct catalog : us::entity<Price> {
 
 struct purchase : us::steps<purchase, Order> {
   using requests = us::list<Place, Approve, Confirm>;
-  using messages = us::list<us::answer<Quote, Price>>;
+  using messages = us::list<us::answer<Quote, Price>, us::answer<Charge>, Expire>;
   static constexpr bool public_state = true;
 
   static auto plan() {
@@ -53,7 +53,16 @@ struct purchase : us::steps<purchase, Order> {
   }
   void on(Place::Reader) { start_steps(); }
   void on(Approve::Reader) { next(); }
-  void on(Confirm::Reader) { next(); }
+  void on(Confirm::Reader) {
+    log("confirmed at " + current_step());
+    next();
+  }
+  void on(us::answer<Charge> charged) {
+    if (charged.error_code() != "try_later") return;
+    timer<Expire>(1min);
+    retry();
+  }
+  void on(Expire::Reader) { charge(); }
   void on(us::answer<Quote, Price> price) { edit().setPrice(price.reply().getCents()); }
   void quote() {
     if (key() != "without a quote") send<Quote>(us::ref<catalog>{"tea"});
@@ -87,6 +96,14 @@ TEST_F(NaturalFlow, EndsOneStepForTwoClicks) {
   EXPECT_EQ(it.current_step(), "confirm");
   EXPECT_TRUE(it.call<Confirm>().done());
   EXPECT_STREQ(it.read().getEnd().cStr(), "done");
+}
+
+TEST_F(NaturalFlow, DoesNotTakeThePauseBeforeARetryForAWait) {
+  reach_approval();
+  ASSERT_TRUE(it.call<Approve>().done());
+  charges.expect<Charge>().reject("declined", "try_later");
+  EXPECT_TRUE(it.call<Confirm>().rejected());
+  EXPECT_EQ(it.current_step(), "charge");
 }
 
 TEST_F(NaturalFlow, FailsAStepAtItsTimeLimit) {

@@ -174,10 +174,23 @@ void entity_transaction::run(kj::FunctionParam<void()> code) {
 
   // Everything that can fail must fail here, because commit() must not.
   if (steps_ && environment_.checks_itself()) steps_->check_invariants();
+  check_answer();
   for (const auto& each : tables_) each.check_pages();
   if (has_changed_data()) check_values();
   new_state_ = run_.state.edited_bytes();
   check_result();
+}
+
+/// Rejects a handler that has gone on after a failed message as after a success. One that does
+/// nothing has only dismissed the failure, and in a step, the failure fails the step anyway.
+void entity_transaction::check_answer() {
+  const auto& answer = run_.answer;
+  const bool handles_answer = input_.handler != nullptr && input_.handler->is_answer;
+  if (!handles_answer || answer.is_done || answer.is_checked || input_.pending.getStep() != 0)
+    return;
+  if (has_changed_data() || !outgoing_.empty() || (requests_ && requests_->has_changes()))
+    throw rejected{
+        fmt::format("{}; the handler of this answer must check done()", answer.rejection)};
 }
 
 /// Applies write_rules.hpp and the erased_text_check to what the handler has written.

@@ -131,6 +131,7 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   void cancel_requests(std::uint64_t type, std::string_view name);
   void charge_change(std::size_t bytes);
 
+  void check_answer();
   void check_values();
   void check_result();
   std::size_t prepare(staged_message& staged);

@@ -108,6 +108,8 @@ struct answer_input {
   bool is_abandoned = false;
   std::string_view name = {};
   std::string_view error_code = {};
+  /// Is set once the handler has looked at how the message has ended.
+  mutable bool is_checked = false;
 };
 
 /// How a responder ends its request. See understudy::undone.

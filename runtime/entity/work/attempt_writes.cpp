@@ -52,7 +52,8 @@ http::response attempt_writes::exchange(const http::request& request, std::stop_
   auto response = network_->exchange(request, std::move(stop));
 
   lock.lock();
-  if (response.ok()) used_keys_.insert(key);
+  // With "See Other", the server has executed the request (RFC 9110, 15.4.4).
+  if (response.ok() || response.status == 303) used_keys_.insert(key);
   const bool is_refused = response.status >= 400 && response.status < 500;
   if (is_refused) --unrefused_writes_;
   return response;

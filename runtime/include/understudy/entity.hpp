@@ -117,6 +117,9 @@ class cancelled {
 /// An entity that lists `answer<Message>` in `messages` receives one answer for each `Message` that
 /// the entity sends. `Reply` is the reply type of the receiver's handler, and can be omitted if the
 /// sender does not read the reply. The object and its Readers are valid until the handler returns.
+///
+/// Outside a step, a handler that changes something after a failure at which it has not looked is
+/// rejected, so that the answer becomes a dead letter.
 template <class Message, class Reply = no_reply>
 class answer {
  public:
@@ -131,16 +134,16 @@ class answer {
   /// Returns true if the receiver has handled the message. Otherwise the message is abandoned(), or
   /// was rejected and has changed nothing. A flow that has failed and undone itself counts as
   /// rejected.
-  bool done() const { return run_->answer.is_done; }
+  bool done() const { return checked().is_done; }
   /// Returns true if the work has not succeeded, but may have acted or may still act: a request or
   /// an effect was cancelled, an effect has reached its limit or was rejected after a write or
   /// an earlier attempt, or a flow is abandoned.
-  bool abandoned() const { return run_->answer.is_abandoned; }
+  bool abandoned() const { return checked().is_abandoned; }
   /// Returns send_options::name of the message.
   std::string name() const { return std::string{run_->answer.name}; }
   /// Returns true if the message was rejected because of a bug: the receiver's handler has thrown
   /// an exception other than `rejected`.
-  bool has_internal_error() const { return run_->answer.has_internal_error; }
+  bool has_internal_error() const { return checked().has_internal_error; }
   /// Returns the message that was sent.
   typename Message::Reader request() const { return run_->body.template getAs<Message>(); }
   /// Returns the receiver's reply, also that of a flow that has failed.
@@ -152,14 +155,19 @@ class answer {
     return run_->answer.reply.template getAs<Reply>();
   }
   /// Returns why the message is not done, or an empty string if the message was handled.
-  std::string error_message() const { return std::string{run_->answer.rejection}; }
+  std::string error_message() const { return std::string{checked().rejection}; }
   /// Returns the rejected::code() of the receiver's rejection, or the code with which the
   /// receiver's flow has failed. Returns an empty string if there is no such code.
-  std::string error_code() const { return std::string{run_->answer.error_code}; }
+  std::string error_code() const { return std::string{checked().error_code}; }
   /// Returns the key of the `ref` to which the message was sent.
   std::string key() const { return std::string{run_->answer.key}; }
 
  private:
+  const detail::answer_input& checked() const {
+    run_->answer.is_checked = true;
+    return run_->answer;
+  }
+
   const detail::invocation* run_;
 };
 

@@ -152,6 +152,21 @@ TEST(NaturalAnswer, BecomesADeadLetterIfItsHandlerReadsTheReplyOfARejection) {
   EXPECT_FALSE(it.exists());
 }
 
+struct careless_payer : us::entity<Order> {
+  using requests = us::list<Charge>;
+  using messages = us::list<us::answer<Charge>>;
+  void on(Charge::Reader charge) { send(us::ref<bank>{}, charge); }
+  void on(us::answer<Charge>) { edit().setEnd("paid"); }
+};
+
+TEST(NaturalAnswer, BecomesADeadLetterIfItsHandlerGoesOnWithoutALook) {
+  us::alone<careless_payer> it{"k"};
+  auto charges = it.probe(us::ref<bank>{});
+  ASSERT_TRUE(it.call<Charge>().done());
+  EXPECT_THROW(charges.expect<Charge>().reject("declined"), std::runtime_error);
+  EXPECT_FALSE(it.exists());
+}
+
 /// One node, whose effects call a bank that collects the idempotency keys.
 struct shop_with_bank {
   explicit shop_with_bank(std::uint64_t seed)

@@ -62,6 +62,8 @@ bool is_misplaced(const service& owner, std::string_view stored_key, partition_i
 struct placement_check {
   std::string problem = {};  ///< Describes a misplaced record. Empty if there is none.
   bool has_read_all = true;
+  /// False on an empty disk, which says nothing about the keys that the node will receive.
+  bool has_seen_keys = false;
 };
 
 placement_check check_placement(const service& owner, const cluster_config& config,
@@ -75,8 +77,10 @@ placement_check check_placement(const service& owner, const cluster_config& conf
   for (std::uint32_t i = 0; i < settings.partitions && check.problem.empty(); ++i) {
     const partition_id partition{i, settings.partitions};
     const auto found =
-        find_stored_key(node_ports, config, settings, partition,
-                        [&](std::string_view key) { return is_misplaced(owner, key, partition); });
+        find_stored_key(node_ports, config, settings, partition, [&](std::string_view key) {
+          check.has_seen_keys = true;
+          return is_misplaced(owner, key, partition);
+        });
     if (!found) check.has_read_all = false;
     if (!found || !*found) continue;
     const auto key = *deciding_key(owner, **found);
@@ -118,7 +122,7 @@ status validate_partitioning(const app& application, const cluster_config& confi
           fmt::format("{}: keep partition_by() unchanged for the stored keys, or give up "
                       "all such records with --accept-schema-change {}",
                       check.problem, build)};
-    if (check.has_read_all) checked += line;
+    if (has_passed || (check.has_read_all && check.has_seen_keys)) checked += line;
   }
 
   // A node that cannot write must still start. It then repeats the check at its next start.

@@ -18,10 +18,8 @@ class declared_keys {
 
   /// Returns true if the handler may use all records of its partition.
   bool has_whole_partition() const {
-    return declared_.all_records || declared_.partition || runs_in_all_partitions();
+    return declared_.all_records || declared_.partition || declared_.merge_replies != nullptr;
   }
-  /// Returns true if the partition that has a record will run the request too.
-  bool runs_in_all_partitions() const { return declared_.merge_replies != nullptr; }
   /// `key` has no prefix of a kind.
   bool contains(std::string_view key) const {
     return has_whole_partition() || std::ranges::binary_search(declared_.keys, key, std::less{});

@@ -30,6 +30,7 @@
 #include <exception>
 #include <utility>
 
+#include "messages/entity.capnp.h"
 #include "messages/snapshot.capnp.h"
 
 namespace understudy {
@@ -52,11 +53,10 @@ class guarded_view final : public record_view {
         request_(request),
         is_restore_(is_restore) {}
 
-  /// Stops the handler `label` at an access to anything but `declared`.
-  void restrict_to(key_set declared, const char* label) {
-    declared_.emplace(std::move(declared));
-    label_ = label;
-  }
+  /// Stops the handler `label` at a read of a foreign key.
+  void watch_reads_of(const char* label) { label_ = label; }
+  /// Also stops that handler at an access to anything but `declared`.
+  void restrict_to(key_set declared) { declared_.emplace(std::move(declared)); }
   /// Returns the first stored key that was written and belongs to another partition.
   const std::optional<std::string>& foreign_key() const { return foreign_key_; }
   /// Returns the latest record that was read and can be shared.
@@ -147,10 +147,10 @@ class guarded_view final : public record_view {
           "counts, scans or clears the records, but declares only keys; return all_partitions() "
           "from declare_keys(), or set `all_records`");
   }
-  /// Stops a handler that has a whole partition, and that looks for a record of another one.
+  /// Stops a handler that looks for a record of another partition. That also reveals a request from
+  /// a node whose partition_by() differs.
   void check_own_partition(std::string_view missing_key) {
-    if (!declared_ || !declared_->has_whole_partition() || declared_->runs_in_all_partitions())
-      return;
+    if (label_ == nullptr) return;
     if (is_first_foreign(missing_key))
       refuse("cannot read outside its partition: " +
              foreign_key_message(target_, missing_key, partition_));
@@ -191,7 +191,7 @@ class guarded_view final : public record_view {
   message::Request::Reader request_;
   bool is_restore_;
   std::optional<declared_keys> declared_;
-  const char* label_ = "";
+  const char* label_ = nullptr;
   std::optional<std::string> foreign_key_;
   pinned_bytes large_record_;
 };
@@ -385,7 +385,10 @@ execution_result execute(const service& target, message::Request::Reader request
                        budget,
                        request,
                        /*is_restore=*/type == &import_request_type()};
-    if (type->can_exceed_keys) guard.restrict_to(type->keys_of(request.getBody()), type->label);
+    // The framework's own requests, such as an inspection, may ask each partition for any key.
+    if (type->keys_label != nullptr || type->id == capnp::typeId<message::Invoke>())
+      guard.watch_reads_of(type->label);
+    if (type->can_exceed_keys) guard.restrict_to(type->keys_of(request.getBody()));
     budget.run([&] { run_request_handler(*type, guard, request.getBody(), reply); });
 
     if (guard.foreign_key()) {
@@ -413,7 +416,7 @@ periodic_task_result execute(const service& target, const service::periodic_task
     const unparked_scope running{node, running_work::without_key(periodic.label)};
     request_budget budget{request_limits{bytes_max}};
     guarded_view guard{target, node, records, budget};
-    guard.restrict_to({.partition = records.partition().index}, periodic.label);
+    guard.watch_reads_of(periodic.label);
     bool has_more = false;
     erased_text_check texts;
     budget.run([&] { has_more = periodic.run(guard); });

@@ -94,12 +94,14 @@ TEST_F(PartitionGuard, RejectsEveryKindOfWrite) {
   EXPECT_NE(error_of([](accounts& all) { all.put("visitors", 8, [](auto) {}); }), "");
 }
 
-TEST_F(PartitionGuard, PermitsAForeignReadOnlyIfTheOtherPartitionsRunTheRequestToo) {
+TEST_F(PartitionGuard, RejectsAForeignReadWhateverIsDeclared) {
   const auto look = [](accounts& all) { EXPECT_FALSE(all["visitors"].exists()); };
   EXPECT_EQ(error_of([](accounts& all) { all["a"].edit(); }), "");
   EXPECT_THAT(error_of(look), testing::HasSubstr("cannot read outside its partition"));
   declared = all_partitions<ledger::Balance>([](const auto&, auto) {});
-  EXPECT_EQ(error_of(look), "");
+  EXPECT_THAT(error_of(look), testing::HasSubstr("cannot read outside its partition"));
+  declared = {.keys = {"visitors"}};  // As from a node whose partition_by() differs.
+  EXPECT_THAT(error_of(look), testing::HasSubstr("cannot read outside its partition"));
 }
 
 TEST_F(PartitionGuard, PermitsErasingAMisplacedRecord) {

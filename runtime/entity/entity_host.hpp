@@ -82,6 +82,7 @@ struct handler_reports {
   std::uint64_t last_token = 0;
   /// The reasons of dispatch_environment::postpone(), by work_id.
   std::map<std::uint64_t, const char*> postponed;
+  time_point postponed_until;
 };
 
 class entity_host {

@@ -179,13 +179,19 @@ bool node_environment::has_crashed_twice(const running_work& work) const {
 }
 
 bool node_environment::postpone(work_id work, const std::string& reason) {
+  auto& reports = host_.reports();
+  if (reports.postponed.empty())
+    reports.postponed_until = host_.node().ports.clock->now() + host_.node().timing.stall_timeout;
   // The reasons name only types, so there are few of them.
-  host_.reports().postponed[work] = intern_handler_label(reason);
+  reports.postponed[work] = intern_handler_label(reason);
   return true;
 }
 
 std::optional<std::string> node_environment::reason_of_postponed(work_id work) const {
-  const auto& postponed = host_.reports().postponed;
+  // Forget the reasons now and then, because the entities may have lost their newer fields.
+  auto& postponed = host_.reports().postponed;
+  if (postponed.empty()) return std::nullopt;
+  if (host_.node().ports.clock->now() >= host_.reports().postponed_until) postponed.clear();
   const auto found = postponed.find(work);
   if (found == postponed.end()) return std::nullopt;
   return found->second;

@@ -62,7 +62,9 @@ void raw_record::drop_builder() {
 void raw_record::flush() {
   if (!builder_) return;
   const auto written = builder_->getRoot<capnp::AnyPointer>().asReader();
-  const auto replaced = overwrites_ ? capnp::AnyPointer::Reader{} : stored_->root;
+  // A handler that has read the record, and then resets it, probably copies the fields that it
+  // knows.
+  const auto replaced = stored_ ? stored_->root : capnp::AnyPointer::Reader{};
   check_depth(type_, replaced, written);
   check_kept_fields(type_, replaced, written, view_);
   if (auto* texts = erased_text_check::current(); texts != nullptr && texts->has_stored_texts())

@@ -174,7 +174,7 @@ TEST(NaturalCode, CannotNestAStateBeyondWhatCanBeRead) {
 
 /// An entity of an older version. `Plant` stores what the newer version would have stored.
 struct customer : us::entity<OldCustomer> {
-  using requests = us::list<Plant, Move, MoveLater>;
+  using requests = us::list<Plant, Erase, Move, MoveLater>;
   static constexpr bool public_state = true;
 
   void on(Plant::Reader) {
@@ -194,6 +194,7 @@ struct customer : us::entity<OldCustomer> {
     }
     edit().setFormer(us::owned_list<OldAddress>{{read().getFormer()[0]}});
   }
+  void on(Erase::Reader) { edit().disownAddress(); }
   void on(MoveLater::Reader in) {
     auto move = in.getByTimer() ? timer<Move>(1s) : send<Move>(us::ref<customer>{key()});
     move.setHow(Move::How::ANEW);
@@ -226,6 +227,11 @@ TEST(NaturalCode, WaitsWithAMessageOrATimerThatWouldDropAField) {
         client.call<MoveLater>(one, [&](auto in) { in.setByTimer(by_timer); }).wait().done());
     cluster.advance(10s);
     EXPECT_EQ(client.read(one).wait().reply().getMoves(), 0U);
+
+    // Once the entity has lost the field, the work goes on.
+    ASSERT_TRUE(client.call<Erase>(one).wait().done());
+    cluster.advance(1min);
+    EXPECT_EQ(client.read(one).wait().reply().getMoves(), 1U);
   }
   EXPECT_EQ(cluster.dead_letter_count(), 0U);
 }

@@ -3,6 +3,7 @@
 #include <understudy/authenticate.hpp>
 
 #include "runtime/core/records/key_hash.hpp"
+#include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/crashes/passed_logins.hpp"
 #include "runtime/node/settings/user_directory.hpp"
@@ -29,6 +30,22 @@ std::string key_of_credential(const http_request& request) {
   if (credential == "\n")
     for (const auto& [name, value] : request.headers) credential.append(name).append(value);
   return fmt::format("{:016x}", key_hash(credential));
+}
+
+/// A password could be guessed from its hash, so the cache of passed logins gets none.
+bool has_password(const http_request& request) {
+  constexpr std::string_view scheme = "Basic ";
+  const auto value = request_headers{request}.get("Authorization").value_or("");
+  return equals_ignoring_case(value.substr(0, scheme.size()), scheme);
+}
+
+/// Returns true if a credential that had passed the hook has crashed it since, as after a bad
+/// release. Each further one would then cost a process.
+bool has_passed_login_crashed(const node_context& node) {
+  return std::ranges::any_of(*node.crashes->pauses(), [&](const crash_pause& each) {
+    return each.is_evidence && each.crash.handler == "authenticate" &&
+           node.access.passed->contains(each.crash.subject.key);
+  });
 }
 
 /// Returns the response to `request` after the hook has thrown an exception for `cause`.
@@ -83,7 +100,8 @@ std::optional<http_response> identify_end_user(const node_context& node, http_re
     if (parked->reason != message::Reason::PARKED)
       return http_failure(503, "rejected", "overloaded", parked->text());
     // The crashes of other credentials are no evidence against one that has passed the hook.
-    if (!passed.contains(work.subject.key) || has_key_crashed(node, work.handler, key))
+    if (!passed.contains(work.subject.key) || has_passed_login_crashed(node) ||
+        has_key_crashed(node, work.handler, key))
       return http_failure(500, "rejected", "parked", parked->text());
   }
 
@@ -93,7 +111,7 @@ std::optional<http_response> identify_end_user(const node_context& node, http_re
     if (!user) return std::nullopt;
     if (const auto valid = validate_principal(*user); !valid)
       throw std::invalid_argument{"it has returned an invalid principal: " + valid.error().text};
-    passed.add(work.subject.key);
+    if (!has_password(request)) passed.add(work.subject.key);
     request.end_user = std::move(user);
     return std::nullopt;
   } catch (...) {

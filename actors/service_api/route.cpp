@@ -204,10 +204,20 @@ std::optional<http_response> admit(const route& row, routed_request& call) {
   if (access.is_impersonating() && !row.has(route::end_users))
     return access.is_end_user() ? http_error(403, "this path is closed to end users")
                                 : no_caller_response();
+  // The loss journal holds only the writes of entities.
+  const bool may_be_replay =
+      request.method == "POST" && std::string_view{row.path}.ends_with("{request}");
+  if (access.is_replay() && !may_be_replay)
+    return http_error(400, "only the POST of an entity's request can replay a lost write");
   if (auto refusal = check_role_of_route(row, call)) return refusal;
 
   // The audit starts before the input is checked, so that it also records invalid attempts.
-  if (access.is_replay()) access.audit("replay of " + encode_target(request), call.reply);
+  if (access.is_replay())
+    access.audit(fmt::format("replay of {} for {} in [{}] {}", encode_target(request),
+                             quote_key(access.caller().name),
+                             escape_key(fmt::format("{}", fmt::join(access.caller().groups, ","))),
+                             escape_key(summarize_body(request.body))),
+                 call.reply);
   if (row.role == user_role::operate && !row.has(route::own_audit)) {
     const auto body = escape_key(summarize_body(request.body));
     access.audit(request.method + " " + encode_target(request) + (body.empty() ? "" : " ") + body,

@@ -237,6 +237,10 @@ TEST_P(RoutesWithHook, LetOnlyAnOperatorReplayTheWriteOfAUser) {
   server_address.port = server->port();
   EXPECT_EQ(replay_with(secret), "ann/shop");
   EXPECT_EQ(replay_with(secret + "2"), "403");
+  EXPECT_EQ(
+      result_of(rows.at(2), {bearer(secret), {caller_header, "shop"}, {replay_header, "true"}}),
+      "400")
+      << "no journal holds a read";
   EXPECT_EQ(result_of(rows.front(), {bearer(secret), {caller_header, "shop"}}), "403");
 }
 

@@ -353,7 +353,7 @@ void actor_transport::route(detail::call_request& request, outcome_handler& call
     check_service_name(host_.node(), request.to.key);
     execute_request call{type, request.body, std::move(callback), request.options, type};
     call.flow.sender = sender;
-    scope_idempotency_key(call, {}, /*is_public=*/true);
+    scope_idempotency_key(call, {}, /*is_public=*/false);
     keep_until_outcome(room, call.callback);
     return gateways_->submit(request.to.key, std::move(call));
   }

@@ -39,8 +39,9 @@ struct principal {
 
 /// The value of `on_behalf_of`. The default names nobody, so that the call is the caller's own.
 ///
-/// Any assigned value names an end user. An empty optional, like a principal without a name, stands
-/// for a visitor, so that the result of a failed login never gets the rights of the program.
+/// An assigned principal or optional names an end user. An empty optional, like a principal without
+/// a name, stands for a visitor, so that the result of a failed login never gets the rights of the
+/// program. Only `= {}` and reset() return to the default.
 class named_end_user : public std::optional<principal> {
  public:
   named_end_user() = default;

@@ -50,6 +50,9 @@ actor_scope::actor_scope(node_actor& host, const receiver_info& receiver,
                                                            const call_outcome& failed) {
     if (const auto context = weak.lock()) log_unchecked_failure(*context, name, call, failed);
   };
+  lifetime_.fail_later = [this](const std::exception_ptr& cause) {
+    host_.defer([cause] { std::rethrow_exception(cause); });
+  };
 }
 
 template <class Cancel>

@@ -67,6 +67,10 @@ std::coroutine_handle<> coroutine_promise::on_end() noexcept {
 }
 
 coroutine_promise::~coroutine_promise() {
+  if (relay_ && relay_->target.promise != nullptr && stack_->actor_ != nullptr) {
+    relay_->target = {};
+    stack_->actor_->orphaned_relays.push_back(relay_);
+  }
   for (auto& each : kept_results_) stack_->release_result(std::move(each.memory), each.bytes);
 }
 
@@ -85,13 +89,22 @@ std::coroutine_handle<> coroutine_promise::begin_foreign_wait(std::coroutine_han
   }
   const auto resume = [](frame_relay* relay) {
     const auto [promise, frame] = relay->target;
+    if (promise == nullptr || promise->stack_->is_ending()) return;
     // The tail call keeps a loop over the application's own tasks from growing the thread's stack.
     if (promise->stack_->request_.is_current()) return frame.resume();
     promise->stack_->resume_for_request(frame);
   };
-  const auto destroy = [](frame_relay* relay) { relay->target.handle.destroy(); };
-  relay_ = {resume, destroy, {this, own}};
-  return std::coroutine_handle<>::from_address(&relay_);
+  const auto destroy = [](frame_relay* relay) {
+    if (relay->target.handle) relay->target.handle.destroy();
+  };
+  if (!relay_) relay_ = std::make_shared<frame_relay>();
+  *relay_ = {resume, destroy, {this, own}};
+  return std::coroutine_handle<>::from_address(relay_.get());
+}
+
+void coroutine_promise::on_foreign_resumption() {
+  if (relay_) relay_->target = {};
+  end_foreign_wait();
 }
 
 void coroutine_promise::end_foreign_wait() {

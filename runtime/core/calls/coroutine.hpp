@@ -149,6 +149,8 @@ class coroutine_promise {
   std::coroutine_handle<> begin_foreign_wait(std::coroutine_handle<> own);
   /// @internal Ends that operation, if it is open.
   void end_foreign_wait();
+  /// @internal Like end_foreign_wait(), and notes that no awaiter holds the relay any more.
+  void on_foreign_resumption();
 
   /// @internal Continues `own`, the frame of this promise, when `call` completes, and keeps
   ///   `result` from then on. Returns false if the call is complete already.
@@ -173,12 +175,15 @@ class coroutine_promise {
   /// coroutine of bob's request. Without the relay, bob's code would run with ann as its caller.
   ///
   /// A coroutine_handle calls the two functions at the start of a frame, in the ABI that GCC and
-  /// Clang share, and on which std::noop_coroutine() rests. A real coroutine would need an
-  /// allocation, and nobody could free it after an exception has left resume().
+  /// Clang share, and on which std::noop_coroutine() rests. Nobody could free a real
+  /// coroutine after an exception has left resume().
+  ///
+  /// The relay outlives a frame that is destroyed while it waits, and then does nothing. When the
+  /// actor ends, the guard in ann's frame unlocks the mutex, which still lists bob's coroutine.
   struct frame_relay {
     void (*resume)(frame_relay*) = nullptr;
     void (*destroy)(frame_relay*) = nullptr;
-    coroutine_frame target;
+    coroutine_frame target;  ///< Empty unless an awaiter holds the relay.
   };
 
   /// Replaces the previous result of the awaited call's expression, once that call is complete.
@@ -186,8 +191,8 @@ class coroutine_promise {
   std::coroutine_handle<> on_end() noexcept;
 
   coroutine_stack* stack_ = nullptr;
-  coroutine_join* join_ = nullptr;  ///< Null for a root.
-  frame_relay relay_;
+  coroutine_join* join_ = nullptr;      ///< Null for a root.
+  std::shared_ptr<frame_relay> relay_;  ///< Null until the first wait for such an awaiter.
   bool is_in_foreign_wait_ = false;
   kept_result awaited_;
   std::vector<kept_result> kept_results_;
@@ -216,7 +221,7 @@ class foreign_awaiter {
   }
   /// @internal Returns the awaiter's result.
   decltype(auto) await_resume() {
-    awaiting_.end_foreign_wait();
+    awaiting_.on_foreign_resumption();
     return awaiter_.await_resume();
   }
 

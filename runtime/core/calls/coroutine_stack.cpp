@@ -95,7 +95,13 @@ void coroutine_stack::resume(std::coroutine_handle<> frame) {
 // Like a callback, so that a rejection ends this request, and not the one that has resumed it.
 void coroutine_stack::resume_for_request(std::coroutine_handle<> frame) {
   const auto keep_alive = shared_from_this();
-  request_.run_callback([&] { resume_or_destroy(frame); });
+  try {
+    request_.run_callback([&] { resume_or_destroy(frame); });
+  } catch (...) {
+    // The code that resumes a frame is often the destructor of a guard, which must not throw.
+    if (actor_ == nullptr || actor_ != running_actor) throw;
+    actor_->fail_later(std::current_exception());
+  }
 }
 
 void coroutine_stack::resume_or_destroy(std::coroutine_handle<> frame) try {

@@ -12,12 +12,14 @@
 
 #include <atomic>
 #include <coroutine>
+#include <exception>
 #include <functional>
 #include <list>
 #include <memory>
 #include <mutex>
 #include <optional>
 #include <stop_token>
+#include <vector>
 
 namespace understudy {
 
@@ -34,6 +36,10 @@ struct actor_lifetime {
   /// The memory that the coroutines keep: the results of `co_await`, and the handlers' requests.
   std::atomic<std::size_t> coroutine_bytes{0};
   failure_reporter log_unchecked_failure;
+  /// Fails the actor with an exception, in a later task. Call only in the actor's code.
+  std::function<void(std::exception_ptr)> fail_later;
+  /// The relays of destroyed frames, which an awaitable of the application may still resume.
+  std::vector<std::shared_ptr<void>> orphaned_relays;
 };
 
 /// The plain actor whose code this thread is running, or null.
@@ -91,6 +97,8 @@ class coroutine_stack : public std::enable_shared_from_this<coroutine_stack> {
   /// Continues `frame` for an awaitable of the application, on any thread.
   void resume_for_request(std::coroutine_handle<> frame);
   void resume_or_destroy(std::coroutine_handle<> frame);
+  /// Returns true once the frames are being destroyed, or are about to be.
+  bool is_ending() const { return !root_ || (actor_ != nullptr && actor_->end.stop_requested()); }
   /// Returns true if it has ended the stack.
   bool end_if_cancelled();
   void destroy_frames();

@@ -17,11 +17,11 @@ namespace us = understudy;
 struct account : us::entity<Account> {
   using requests = us::list<Deposit>;         // From any client, also over HTTP.
   using messages = us::list<Pay>;             // Only from inside the cluster.
-  static constexpr bool public_state = true;  // Clients may read and watch the balance.
+  static constexpr bool public_state = true;  // The owner may read and watch the balance.
   static constexpr std::int64_t balance_max = 1'000'000'000;
 
+  bool allow(const us::principal& who) const { return who.name == key() || who.is_in("cashiers"); }
   // A deposit creates money, so only somebody who has received that money may send it.
-  bool allow(const us::principal&) const { return true; }
   bool allow(const us::principal& who, Deposit::Reader) const { return who.is_in("cashiers"); }
 
   void on(Deposit::Reader deposit) {

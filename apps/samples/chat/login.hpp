@@ -84,8 +84,12 @@ inline std::optional<us::principal> authenticate(const us::request_headers& head
   return verify(std::string{*token}, key);
 }
 
-/// Gives anybody a token for any name. A real site checks a password here, in a job, or leaves the
-/// tokens to an identity provider.
+inline bool is_demo_key(const std::string& key) {
+  return key.starts_with("only for this demo");
+}
+
+/// Gives anybody a token for any name, and therefore works only in the demo. A real site checks a
+/// password here, in a job, or leaves the tokens to an identity provider.
 struct reception : us::actor {
   using requests = us::list<LogIn>;
   std::string key;
@@ -94,6 +98,7 @@ struct reception : us::actor {
 
   void on(LogIn::Reader login, Token::Builder out) {
     if (key.empty()) throw us::rejected{"this chat has no logins; set key in [login]"};
+    if (!is_demo_key(key)) throw us::forbidden{"get a token from the site's identity provider"};
     const std::string_view name = login.getName().cStr();
     const auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0; };
     if (name.empty() || name.size() > 32 || !std::ranges::all_of(name, is_plain))
@@ -115,7 +120,7 @@ inline std::string read_key(const us::toml_reader& file, const us::cluster_confi
   login->allow_only({"key"});
   const auto key = login->with_variables().string("key");
   if (key.size() < 32) login->fail("key", "must have at least 32 bytes");
-  if (key.starts_with("only for this demo") && !std::ranges::all_of(cluster.nodes, is_local))
+  if (is_demo_key(key) && !std::ranges::all_of(cluster.nodes, is_local))
     login->fail("key", "is public, so it needs `http` on loopback; write \"${CHAT_KEY}\" here");
   return key;
 }

@@ -91,6 +91,10 @@ std::optional<us::principal> user_of(const httplib::Request& request, const std:
   return us::principal{credentials.substr(0, colon)};
 }
 
+/// Each stream holds a copy of this pointer, and one of the web server's threads. Half of the
+/// threads stay free for the other requests, such as the webhooks.
+const auto streams = std::make_shared<long>(CPPHTTPLIB_THREAD_POOL_COUNT / 2);
+
 /// Passes a request to the node.
 void on_api(us::embedded_node& node, const std::optional<us::principal>& user,
             const httplib::Request& in, httplib::Response& out) {
@@ -100,7 +104,12 @@ void on_api(us::embedded_node& node, const std::optional<us::principal>& user,
   out.status = response.status;
   out.headers.insert(response.headers.begin(), response.headers.end());
   if (!response.is_stream) return out.set_content(response.body, response.content_type);
-  out.set_chunked_content_provider(response.content_type, [exchange](auto, auto& sink) {
+  const auto thread = streams;
+  if (thread.use_count() > *thread + 1) {
+    out.status = 503;
+    return;
+  }
+  out.set_chunked_content_provider(response.content_type, [exchange, thread](auto, auto& sink) {
     const auto events = exchange.read_events();
     if (events.empty()) sink.done();
     return events.empty() || sink.write(events.data(), events.size());

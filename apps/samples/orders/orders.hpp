@@ -51,7 +51,7 @@ struct partners : us::effect {
   explicit partners(std::string url) : url_(std::move(url)) {}
 
   void on(Charge::Reader in) {
-    if (in.getAmount() > 100'000) throw us::rejected{"the card's limit is 100000"};
+    if (in.getAmount() > 100'000) throw us::rejected{"the card's limit is 100000", "declined"};
     post("charge", in.getOrder(), std::to_string(in.getAmount()));
   }
   void on(Refund::Reader in) { post("refund", in.getOrder()); }
@@ -65,7 +65,7 @@ struct partners : us::effect {
     const auto response = http().post(url, json);
     // Reject only if the response proves that nothing has happened. Status 409, for example, can
     // mean that an earlier attempt is still running.
-    if (response.status == 402) throw us::rejected{response.body};
+    if (response.status == 402) throw us::rejected{response.body, "declined"};
     if (!response.ok()) throw std::runtime_error{"status " + std::to_string(response.status)};
   }
   /// Escapes the key, which a client has chosen: a line break could forge a line of the node.
@@ -165,7 +165,9 @@ struct order : us::steps<order, Order> {
                       : end.is_cancelled         ? Placed::Outcome::CANCELLED
                       : end.reason == "sold out" ? Placed::Outcome::SOLD_OUT
                                                  : Placed::Outcome::DECLINED);
-    placed.setReason(end.reason);
+    // The error of a failed call would tell the customer a partner's address.
+    const bool is_of_partner = (end.step == "charge" || end.step == "ship") && !end.is_cancelled;
+    placed.setReason(is_of_partner && end.code != "declined" ? "a partner has failed" : end.reason);
     log("not shipped: " + end.reason);
   }
 };

@@ -34,7 +34,7 @@ class Scenario:
         self.best_bids = {}  # For each lot, the amount and the bidder of the last accepted bid.
 
     def read(self, entity, key):
-        return self.cluster.call(f"{entity}/-?key={urllib.parse.quote(key, safe='')}")[1]
+        return self.cluster.call(f"{entity}/-?key={urllib.parse.quote(key, safe='')}", caller="cashier")[1]
 
     def bid(self, lot, bidder, amount):
         """Returns False if the lot has closed."""

@@ -158,7 +158,7 @@ def check_entities():
         a.call("house/account/ann/Deposit", '{"amount":100}', 403)
         a.call("house/auction/hat/Bid", '{"amount":10}', 403)
         a.call("house/auction/hat/Open", '{"lastsMs":1}')
-        a.call("house/account/ann", None, 404)
+        a.call("house/auction/none", None, 404)
         expect(a.http("/api/v1/dead-letters/house")[0], 200, "the list of dead letters")
         # The relay fires the timer that closes the auction.
         reads = []

@@ -4,6 +4,8 @@
 Usage: secrets_test.py CHAT_PROGRAM CONFIGURED_PROGRAM [TEST...]
 """
 
+import base64
+import hmac
 import http.client
 import http.server
 import json
@@ -44,6 +46,13 @@ ARGUMENTS = {
     "pending retry": ["room"], "backup": ["--to chat.backup"], "restore": ["--from chat.backup --verify-only"],
     "lead": ["--node a"], "call": ["room lobby Who"],
 }
+
+
+def token_of(name):
+    """Returns what the site's identity provider would sign with the planted key."""
+    parts = [base64.urlsafe_b64encode(json.dumps(each).encode()).rstrip(b"=") for each in ({"alg": "HS256"}, {"sub": name, "exp": 2**32})]
+    signature = hmac.digest(SECRET.encode(), b".".join(parts), "sha256")
+    return b".".join([*parts, base64.urlsafe_b64encode(signature).rstrip(b"=")]).decode()
 
 
 class Collector(http.server.BaseHTTPRequestHandler):
@@ -102,8 +111,7 @@ class Walk:
 
     def use_routes(self):
         ports = {"admin": self.cluster.ports["a"], "http": self.cluster.http_ports["a"]}
-        reply = self.send(ports["http"], "POST", "/api/v1/services/reception/LogIn", None, '{"name":"joe"}')[1]
-        clients = {"visitor": None, "end user": json.loads(reply)["token"], **self.logins}
+        clients = {"visitor": None, "end user": token_of("joe"), **self.logins}
         for method, pattern in [*ROUTES, ("GET", "/api/v1/cluster?status=true"), ("GET", "/chat")]:
             path = re.sub(r"\[.*\]", "", pattern).format(**NAMES)
             for name, port in ports.items():

@@ -20,7 +20,7 @@ const house = createClient<House>({ baseUrl: "HOUSE_URL" }), shop = createClient
 const as = (group: string) => ({ "Understudy-Caller": "mia", "Understudy-Groups": group });
 const at = (key: string) => ({ path: { key } });
 await house.POST("/api/v1/services/house/account/{key}/Deposit", { params: at("ann"), headers: as("cashiers"), body: { amount: 7 } });
-const account = await house.GET("/api/v1/services/house/account/{key}", { params: at("ann") });
+const account = await house.GET("/api/v1/services/house/account/{key}", { params: at("ann"), headers: as("cashiers") });
 await shop.POST("/api/v1/services/orders/product/{key}/Restock",
                 { params: at("tea"), headers: as("managers"), body: { count: COUNT, price: 5 } });
 const { data } = await shop.POST("/api/v1/services/orders/order/{key}/Place", { params: at("o"), body: { sku: "tea", count: 1, total: 5 } });

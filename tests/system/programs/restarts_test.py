@@ -66,7 +66,7 @@ class Row(Cluster):
     def call(self, node, path, body=None, key=None):
         """Returns the reply of a service, or None."""
         headers = {"Idempotency-Key": f"write-{key}"} if key else {}
-        if path.endswith(("/Deposit", "/Restock")):
+        if path.startswith("house/account/") or path.endswith("/Restock"):
             headers |= {"Understudy-Caller": "mia", "Understudy-Groups": "cashiers,managers"}
         status, reply = self.request(node, "GET" if body is None else "POST", "/api/v1/services/" + path, body, headers)
         return reply if status == 200 else None

@@ -332,6 +332,28 @@ TEST_F(Helpers, KeepTheirCallerAndTheirRejectionAfterAnAwaitableOfTheProgram) {
   EXPECT_TRUE(calls[0].done() && calls[1].rejected() && calls[2].done());
 }
 
+TEST(OwnLock, FailsOnlyTheActorIfAWaiterThrows) {
+  struct guard {
+    own_mutex* mutex;
+    ~guard() { mutex->unlock(); }
+  };
+  own_mutex mutex;
+  std::vector<std::string> holders;
+  scene script = [&](performer& self) -> us::coroutine<> {
+    co_await mutex;
+    const guard held{&mutex};
+    holders.push_back(self.caller().name);
+    if (holders.back() == "bob") throw std::runtime_error{"a bug"};
+    co_await self.after(1s);
+  };
+  {
+    us::alone<performer> it{"a", &script};
+    for (const auto* name : {"ann", "bob", "cy", "dan"}) it.as(name).call<Locate>();
+    EXPECT_THROW(it.advance(1500ms), us::actor_failure);
+  }
+  EXPECT_THAT(holders, ElementsAre("ann", "bob", "cy")) << "dan's frame has ended with the actor";
+}
+
 // -- Failures that no code checks
 
 TEST_F(Helpers, PassOnAFailureThatTheyHaveNotChecked) {

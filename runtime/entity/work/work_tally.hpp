@@ -37,7 +37,8 @@ struct work_type {
   /// Returns the type of `work`. A purpose other than `work` takes precedence over `kind`.
   static work_type of(work_kind kind, message::StoredMessage::Reader work);
   /// Returns true if such work waits while the program has no handler for it.
-  bool needs_handler() const { return kind < work_kind::request; }
+  /// The time limit of a step has no type, and needs none.
+  bool needs_handler() const { return kind < work_kind::request && type != 0; }
   friend auto operator<=>(const work_type&, const work_type&) = default;
 };
 

@@ -121,13 +121,33 @@ backup::transport admin_transport(const cluster_config& config, const std::strin
   return nodes;
 }
 
+/// Returns true if `descriptor` is open for `file`.
+bool is_open_for(int descriptor, const struct stat& file) {
+  struct stat opened {};
+  return ::fstat(descriptor, &opened) == 0 && opened.st_dev == file.st_dev &&
+         opened.st_ino == file.st_ino;
+}
+
 /// Returns true if `path` is "-", or leads to the standard output, as /dev/stdout does.
 bool is_standard_output(const std::string& path) {
   struct stat target {};
+  return path == "-" || (::stat(path.c_str(), &target) == 0 && is_open_for(STDOUT_FILENO, target));
+}
+
+/// Checks that the standard output will hold the backup, and nothing else.
+status check_standard_output(const std::string& path) {
+  const auto refusal = [&](const char* advice) {
+    return failure{errc::invalid_input, "--to " + path + ": " + advice};
+  };
   struct stat output {};
-  if (path == "-") return true;
-  if (::stat(path.c_str(), &target) != 0 || ::fstat(STDOUT_FILENO, &output) != 0) return false;
-  return target.st_dev == output.st_dev && target.st_ino == output.st_ino;
+  const bool is_open = ::fstat(STDOUT_FILENO, &output) == 0;
+  if (!is_open || S_ISCHR(output.st_mode))
+    return refusal("redirect the standard output to a file or a pipe");
+  if (is_open_for(STDERR_FILENO, output))
+    return refusal("the messages would damage the backup; redirect the standard error elsewhere");
+  if (S_ISREG(output.st_mode) && output.st_size > 0)
+    return refusal("the standard output is a file that is not empty; write > in place of >>");
+  return done{};
 }
 
 /// The target of a backup: a regular file that is replaced atomically, or a stream.
@@ -137,9 +157,8 @@ class backup_target {
     name_ = path == "-" ? "the standard output" : path;
     struct stat info {};
     is_output_ = is_standard_output(path);
-    if (is_output_ && ::isatty(STDOUT_FILENO) == 1)
-      return failure{errc::invalid_input,
-                     "--to " + path + ": redirect the standard output to a file or a pipe"};
+    if (is_output_)
+      if (auto usable = check_standard_output(path); !usable) return usable;
     if (is_output_ || (::stat(path.c_str(), &info) == 0 && !S_ISREG(info.st_mode))) {
       stream_ = owned_socket{is_output_ ? ::dup(STDOUT_FILENO)
                                         : ::open(path.c_str(), O_WRONLY | O_CLOEXEC)};

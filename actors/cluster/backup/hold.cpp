@@ -142,9 +142,12 @@ status hold_work(agent_client& agents, const manifest& content, bool has_stored_
   if (work.empty() && has_stored_work) work = "the timers and effects of the backup";
   if (work.empty()) return done{};
 
+  // The work of a frozen cluster has been held since the freeze.
+  auto since_ms = content.held_since_ms;
+  if (since_ms == 0 && content.is_frozen) since_ms = content.created_ms;
   return enforce_hold(agents, step::HOLD, [&](auto request) {
     request.setBytes(data_of(work));
-    request.setSinceMillis(content.held_since_ms);
+    request.setSinceMillis(since_ms);
     request.setEpochMin(content.epoch_min);
   });
 }

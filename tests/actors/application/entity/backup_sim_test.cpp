@@ -357,8 +357,10 @@ TEST(BackupOfEntities, HeldTimeDoesNotCountTowardTheLimitOfAStep) {
   };
   backup_cluster source{{}, program};
   ASSERT_TRUE(source.client_at("a").call<Repair>(us::ref<waiter>{"x"}).wait().done());
-  const auto file = source.backup();
+  const auto now_ms = source.node("a").context()->ports.clock->wall_ms();
+  const auto file = source.backup({.now_ms = now_ms, .freezes = true});
   backup_cluster target{{}, program};
+  target.advance(10s);  // The time since the freeze is held time too.
   target.restore_on_hold(*file);
   target.advance(10s);
   ASSERT_EQ(target.resume(), "");

@@ -21,7 +21,7 @@ from browser import Browser
 from cluster import PATIENCE_S, Cluster, request, wait_for
 
 ROOM = "/api/v1/services/chat/room/hall/"
-KEY = "a key that has at least thirty-two bytes"
+KEY = "only for this demo, in which the page gets its tokens from the chat"
 SETTINGS = f'profile = "lan"\n[service.chat]\nreplication = "leader-follower"\npartitions = 2\n[login]\nkey = "{KEY}"'
 
 

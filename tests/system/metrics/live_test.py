@@ -166,7 +166,7 @@ def check_entities():
                  or json.loads(reads[-1])["phase"] != "open")
         wait_for("the relay's metrics", lambda: a.values("understudy_dead_letters"))
         a.expect_requests({("account.Deposit", "rejected"): 1, ("auction.Bid", "rejected"): 1, ("auction.Open", "done"): 1,
-                           ("account.read", "done"): 1, ("auction.read", "done"): len(reads)})
+                           ("auction.read", "done"): 1 + len(reads)})
 
 
 def check_actor_and_singleton():

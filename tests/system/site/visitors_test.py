@@ -122,13 +122,15 @@ class Secrecy(unittest.TestCase):
                 self.assertLessEqual({"outcome", "reason"}, set(reply))
 
     def test_each_response_forbids_caching_and_has_the_cors_headers(self):
-        cases = {f"POST {COUNTER}/k/Add HTTP/1.1": 200, f"GET {COUNTER}/a//b HTTP/1.1": 400, f"POST {COUNTER}/k/Nope HTTP/1.1": 404,
+        cases = {f"POST {COUNTER}/k/Add HTTP/1.1\r\nContent-Length: 2": 200, f"GET {COUNTER}/a//b HTTP/1.1": 400,
+                 f"POST {COUNTER}/k/Nope HTTP/1.1": 404,
                  f"POST {COUNTER}/k/Add HTTP/1.1\r\nContent-Length: 2000000": 413, f"GET {COUNTER}/k HTTP/1.1\r\nAuthorization: Bearer a:x": 500,
                  f"GET {COUNTER}/k HTTP/1.1\r\nUnderstudy-Caller: ann": 403}
         with Site() as site:
             for head, status in cases.items():
                 with self.subTest(head), site.connect() as connection:
-                    connection.sendall(f"{head}\r\nHost: site\r\nOrigin: {SHOP}\r\n\r\n".encode())
+                    body = "{}" if status == 200 else ""
+                    connection.sendall(f"{head}\r\nHost: site\r\nOrigin: {SHOP}\r\n\r\n{body}".encode())
                     response = response_of(connection)
                     self.assertEqual((response.status, response.headers["Access-Control-Allow-Origin"], response.headers["Cache-Control"]),
                                      (status, SHOP, "no-store"))

@@ -313,7 +313,8 @@ def test(program, clock_library, golden):
         check(list(cluster.directory.rglob("*.damaged")), [], "the unreadable files")
     with Archive(program) as cluster:
         locations = start_from(cluster, golden, ["backup"], clock_library)
-        cluster.command("restore", "--from", "backup", "--resume")
+        holds_work = "--resume" in cluster.run("restore", "--help")  # Release 0.1.0 does not.
+        cluster.command("restore", "--from", "backup", *(["--resume"] if holds_work else []))
         check_records(cluster)
         finish(cluster, locations)
         expect_rest(cluster)

@@ -70,6 +70,7 @@ struct StoredMessage {
   hasCrashed @38 :Bool;      # For a dead letter: true if the work has crashed two nodes.
   isBroughtForward @39 :Bool;  # For an effect: true from an operator's `pending retry` until the next failure.
   sequenceNumber @40 :UInt64;  # For an effect that runs in order: see effect::sequence_number().
+  nonce @41 :UInt64;         # For a timer: the random part of the ids of its handler's effects. 0 in release 0.1.0.
 
   enum Purpose {
     work @0;                 # For a handler of the program.

@@ -90,6 +90,9 @@ class dispatch_environment {
   virtual bool is_multi_writer() const { return false; }
   /// See random_source::secret(). Any thread may call this function.
   virtual std::uint64_t draw_secret() const { return 0; }
+  /// Returns a number that no cluster draws twice, or 0. Unlike a secret, it is cheap. Any thread
+  /// may call this function.
+  virtual std::uint64_t draw_nonce() const { return 0; }
   /// Returns the size of the messages that the partition has set aside.
   virtual std::uint64_t aside_bytes() const { return 0; }
   /// See work_index::backlog_bytes().

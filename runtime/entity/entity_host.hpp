@@ -131,6 +131,8 @@ class entity_host {
   std::uint64_t writer_of(const hosted_service& owner, std::uint32_t partition) const;
   const std::string& node_name() const { return node_name_; }
   std::uint64_t incarnation() const { return incarnation_; }
+  /// Counts on from the incarnation, which is random. Thread-safe.
+  std::uint64_t draw_nonce() const { return incarnation_ + ++nonce_count_; }
 
   /// Returns the maximum size of a message, and of the reply in an answer.
   std::size_t message_bytes_max() const;
@@ -169,6 +171,7 @@ class entity_host {
   std::map<std::string, located_receiver, std::less<>> by_class_;
   std::string node_name_;
   std::uint64_t incarnation_;
+  mutable std::atomic<std::uint64_t> nonce_count_{0};
   std::size_t frame_bytes_;
   std::size_t request_bytes_;
   std::shared_ptr<understudy::tracer> tracer_;

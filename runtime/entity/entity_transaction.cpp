@@ -693,6 +693,14 @@ void entity_transaction::commit_cancellations() {
     });
 }
 
+/// Returns a number that is the same if the running timer fires again after a restore, and its
+/// handler again makes the send `staged` at the same position.
+std::uint64_t entity_transaction::hash_of_send(const staged_message& staged) const {
+  return key_hash(fmt::format("{}/{}/{}/{}/{}/{}", input_.pending.getNonce(),
+                              &staged - outgoing_.data(), staged.type.getProto().getId(),
+                              entity_.name, staged.name, run_.key));
+}
+
 /// Writes the stored form of `staged` to `sent`.
 void entity_transaction::fill(const staged_message& staged,
                               message::StoredMessage::Builder sent) const {
@@ -735,6 +743,14 @@ void entity_transaction::fill(const staged_message& staged,
   if (is_in_step && staged.is_for_effect)
     sent.setEffectId(fmt::format("{}-{}", environment_.service_name(),
                                  steps_->id_of_send(staged.tag, type, staged.name)));
+
+  // So does that of a timer's effect, by the timer's nonce. A periodic timer passes the nonce on.
+  if (staged.is_timer())
+    sent.setNonce(has_nonce() ? hash_of_send(staged) : environment_.draw_nonce());
+  else if (staged.is_for_effect && !is_in_step && has_nonce())
+    sent.setEffectId(with_nonce(
+        fmt::format("{}-{}", environment_.service_name(), sortable_hex(hash_of_send(staged))),
+        input_.pending.getNonce()));
 
   // A note lets the sender find the send again, to wait for it or to cancel it.
   const bool may_be_cancelled = staged.may_stay_open && staged.table == 0 && sent.getWantsAnswer();

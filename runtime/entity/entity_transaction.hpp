@@ -136,6 +136,9 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   void check_result();
   std::size_t prepare(staged_message& staged);
   bool only_deletes(bool is_erased);
+  /// Returns true if the running code is the handler of a timer with a nonce.
+  bool has_nonce() const { return input_.pending.getNonce() != 0; }
+  std::uint64_t hash_of_send(const staged_message& staged) const;
   void fill(const staged_message& staged, message::StoredMessage::Builder sent) const;
   void commit_message(const staged_message& staged, transaction_result& result);
   void commit_cancellations();

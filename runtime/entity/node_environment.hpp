@@ -24,6 +24,7 @@ class node_environment final : public dispatch_environment {
   }
   bool is_multi_writer() const override { return owner_.is_multi_writer; }
   std::uint64_t draw_secret() const override;
+  std::uint64_t draw_nonce() const override { return host_.draw_nonce(); }
   std::uint64_t aside_bytes() const override { return owner_.index.aside_bytes(partition_); }
   std::uint64_t backlog_bytes(const std::string& destination, bool is_effect) const override {
     return owner_.index.backlog_bytes(partition_, destination, is_effect);

@@ -197,7 +197,7 @@ void step_runner::start() {
     throw rejected{"the steps of this " + entity_.name + " have already started"};
   phase_ = phase::RUNNING;
   id_ = records_.next_serial();
-  nonce_ = records_.environment().draw_secret();
+  nonce_ = records_.environment().draw_nonce();
   first_partition_ = records_.records().partition().index;
   has_just_started_ = true;
 

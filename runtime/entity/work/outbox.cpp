@@ -247,11 +247,11 @@ std::string outbox::start_effect(const std::string& destination, const message_f
   auto bytes = next_message(section::serial, std::to_string(writer), [&](auto sent) {
     serial = fmt::format("{:013}-{:08}-{:x}", sent.getCreatedMillis(), sent.getNumber(), writer);
     fill(sent);
-    // A step chooses the id itself, and a replayed dead letter keeps its id.
+    // A step or a timer chooses the id itself, and a replayed dead letter keeps its id.
     if (sent.hasEffectId()) return;
     sent.setEffectId(
         with_nonce(fmt::format("{}-{}-{}", environment_.service_name(), partition_, serial),
-                   environment_.draw_secret()));
+                   environment_.draw_nonce()));
   });
 
   // Besides its record, an effect has an entry under its sender, and possibly a deadline.

@@ -11,7 +11,7 @@
 /// | message      | message, aside | envelope, marks, number, offset, sender.process, wantsAnswer |
 /// | answer       | message, aside | as a message, and answer, replyType, errorCode, isAbandoned, |
 /// |              |                | hasInternalError, answeredEffectId, childFlow                |
-/// | timer        | timer          | envelope, marks, dueMillis; number is 0                      |
+/// | timer        | timer          | envelope, marks, dueMillis, nonce; number is 0               |
 /// | effect       | effect         | as a message, and effectId, dueMillis (the deadline),        |
 /// |              |                | attempts, failure, failedMillis, retryAtMillis,              |
 /// |              |                | isBroughtForward, sequenceNumber                             |

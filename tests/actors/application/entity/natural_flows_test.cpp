@@ -3,6 +3,8 @@
 #include <understudy/steps.hpp>
 #include <understudy/testing.hpp>
 
+#include "tests/actors/application/entity/backup_cluster.hpp"
+
 #include <gmock/gmock.h>
 
 #include <set>
@@ -211,6 +213,43 @@ TEST(NaturalEffect, NeedsAKeyOfItsOwnForASecondWrite) {
               testing::StartsWith("abandoned: POST to https://bank.example.com was not sent"));
   EXPECT_EQ(shop.end_of(Charge::How::TWICE_WITH_KEYS), "done");
   EXPECT_EQ(shop.keys.size(), 3U);
+}
+
+/// Charges once a second.
+struct subscriber : us::entity<Order> {
+  using requests = us::list<Expire>;
+  void on(Expire::Reader) {
+    if (exists()) send<Charge>(us::ref<bank>{});
+    edit();
+    timer<Expire>(1s);
+  }
+};
+
+TEST(NaturalEffect, HasTheSameIdIfItsTimerFiresAgainAfterARestore) {
+  const auto program = [] {
+    return us::app{
+        .name = "shop",
+        .services = {us::service{"shop"}.add<subscriber>("subscriber").add<bank>("bank")}};
+  };
+  const auto collect_into = [](std::set<std::string>& keys) {
+    return [&keys](const us::http::request& request) {
+      keys.insert(request.headers.at("Idempotency-Key"));
+      return us::http::response{};
+    };
+  };
+  std::set<std::string> first;
+  courier::backup_cluster source{{.nodes = 1, .answer_http = collect_into(first)}, program};
+  ASSERT_TRUE(source.client_at("a").call<Expire>(us::ref<subscriber>{"ann"}).wait().done());
+  const auto file = source.backup();
+  source.advance(20s);
+
+  std::set<std::string> second;
+  courier::backup_cluster target{{.nodes = 1, .seed = 2, .answer_http = collect_into(second)},
+                                 program};
+  ASSERT_EQ(target.restore(*file), "");
+  target.advance(5s);
+  EXPECT_GE(second.size(), 3U);
+  EXPECT_THAT(second, testing::IsSubsetOf(first));
 }
 
 TEST(NaturalEffect, HasARandomPartInItsId) {

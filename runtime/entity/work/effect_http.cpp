@@ -10,8 +10,10 @@
 #include <algorithm>
 #include <ctime>
 #include <iomanip>
+#include <map>
 #include <optional>
 #include <sstream>
+#include <utility>
 
 namespace understudy::http {
 
@@ -21,6 +23,10 @@ namespace {
 constexpr std::int64_t retry_after_seconds_max = 86'400;
 /// How much of a failed response's body an error shows.
 constexpr std::size_t shown_response_bytes_max = 200;
+
+/// The descriptions of the failed responses that this thread has received and not checked.
+thread_local std::map<std::uint32_t, std::string> unchecked_responses;
+thread_local std::uint32_t last_failed_response = 0;
 
 /// Returns true if `text` is a token (RFC 9110, 5.6.2), as a method and a header's name must be.
 bool is_http_token(std::string_view text) {
@@ -99,6 +105,15 @@ void normalize_headers(response& received) {
 
 }  // namespace
 
+void status_code::note_check() const {
+  unchecked_responses.erase(failure_);
+}
+
+std::string take_unchecked_failure() {
+  const auto unchecked = std::exchange(unchecked_responses, {});
+  return unchecked.empty() ? std::string{} : unchecked.begin()->second;
+}
+
 client::client(std::shared_ptr<http_transport> transport, std::string idempotency_key,
                std::stop_token stop, std::int64_t now_ms)
     : transport_(std::move(transport)),
@@ -137,14 +152,19 @@ response client::send(request outgoing) const {
                  " bytes; raise response_bytes_max");
   normalize_headers(received);
 
-  // A timeout (408), a rate limit (429) and a server's error may pass. The effect judges the rest.
-  const bool is_temporary =
-      received.status == 408 || received.status == 429 || received.status >= 500;
-  if (!is_temporary) return received;
+  if (received.ok()) return received;
   const auto excerpt = received.body.substr(0, shown_response_bytes_max);
   const auto error = failed("status " + std::to_string(received.status) +
                             (excerpt.empty() ? "" : ": " + printable(excerpt)));
-  throw retry_after{requested_delay(std::move(received.headers), now_ms_), error.what()};
+
+  // A timeout (408), a rate limit (429) and a server's error may pass. The effect judges the rest.
+  const bool is_temporary =
+      received.status == 408 || received.status == 429 || received.status >= 500;
+  if (is_temporary)
+    throw retry_after{requested_delay(std::move(received.headers), now_ms_), error.what()};
+  received.status.failure_ = ++last_failed_response;
+  unchecked_responses[received.status.failure_] = error.what();
+  return received;
 }
 
 response client::get(std::string url) const {

@@ -56,10 +56,34 @@ struct request {
   std::size_t response_bytes_max = 8u << 20;
 };
 
+/// An HTTP status code, which converts to `int`. If the status of a response is not from 200 to
+/// 299, and the effect's handler returns without having read it, the attempt is rejected.
+class status_code {
+ public:
+  /// Creates the status `value`.
+  status_code(int value) : value_(value) {}  // NOLINT(google-explicit-constructor)
+  /// Returns the code.
+  operator int() const {  // NOLINT(google-explicit-constructor)
+    if (failure_ != 0) note_check();
+    return value_;
+  }
+
+ private:
+  friend class client;
+  void note_check() const;
+
+  int value_;
+  std::uint32_t failure_ = 0;  ///< Identifies a failure that must be read on this thread, or is 0.
+};
+
+/// @internal Forgets the failed responses of this thread whose status nobody has read. Returns the
+///   description of the first, or an empty string.
+std::string take_unchecked_failure();
+
 /// The response of an outside service.
 struct [[nodiscard("a status such as 404 throws nothing: check ok()")]] response {
   /// The HTTP status code.
-  int status = 200;
+  status_code status = 200;
   /// The complete body.
   std::string body = {};
   /// The headers, by their names in lowercase. Commas separate the values of a repeated header.

@@ -57,5 +57,5 @@ struct Quote {}
 struct Price { cents @0 :UInt32; }
 struct Charge {
   how @0 :How;
-  enum How { once @0; twice @1; twiceWithKeys @2; thenInvalid @3; thenUndone @4; declined @5; }
+  enum How { once @0; twice @1; twiceWithKeys @2; thenInvalid @3; thenUndone @4; declined @5; unchecked @6; tolerated @7; }
 }

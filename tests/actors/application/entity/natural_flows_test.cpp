@@ -23,6 +23,8 @@ struct bank : us::effect {
 
   void on(Charge::Reader charge) {
     const std::string url = "https://bank.example.com/charges";
+    if (charge.getHow() == Charge::How::UNCHECKED) return (void)http().post(url, "decline").body;
+    if (charge.getHow() == Charge::How::TOLERATED) return (void)http().post(url, "decline").ok();
     if (!http().post(url, charge.getHow() == Charge::How::DECLINED ? "decline" : "5").ok())
       throw us::rejected{"declined"};
     switch (charge.getHow()) {
@@ -205,6 +207,13 @@ TEST(NaturalEffect, IsRejectedOnlyIfItHasWrittenNothing) {
   EXPECT_EQ(shop.end_of(Charge::How::THEN_UNDONE), "rejected: refunded");
   EXPECT_THAT(shop.end_of(Charge::How::THEN_INVALID),
               testing::StartsWith("abandoned: invalid HTTP request"));
+}
+
+TEST(NaturalEffect, IsRejectedIfItDoesNotLookAtAFailedResponse) {
+  shop_with_bank shop{1};
+  EXPECT_THAT(shop.end_of(Charge::How::UNCHECKED),
+              testing::StartsWith("rejected: POST to bank.example.com: status 402"));
+  EXPECT_EQ(shop.end_of(Charge::How::TOLERATED), "done");
 }
 
 TEST(NaturalEffect, NeedsAKeyOfItsOwnForASecondWrite) {

@@ -55,7 +55,7 @@ namespace {
 
 constexpr std::size_t page_rows_max = 10'000;
 /// Even with the longest keys, this many deletions stay below the smallest limit of a handler.
-constexpr std::uint64_t trimmed_rows_max = 1000;
+constexpr std::uint64_t trimmed_rows_per_read = 1000;
 /// The memory that the handler holds for each row that it opens, beside the key and the value.
 constexpr std::size_t open_row_bytes = 320;
 
@@ -244,12 +244,20 @@ void staged_table::erase(std::string_view key) {
   if (contains(key)) erase_existing(std::string{key});
 }
 
+/// Uses only a part of the handler's limit. Otherwise each handler would fail from the moment at
+/// which a release lowers `rows_kept` for a long table.
 void staged_table::trim(std::uint64_t rows_kept) {
-  if (size_ <= rows_kept) return;
-  for (const auto& key :
-       first_keys({"", end_of_keys()}, std::min(size_ - rows_kept, trimmed_rows_max))) {
-    charge_.add(open_row_bytes + key.size());
-    erase_existing(key);
+  const auto bytes_max = records_.environment().limits().handler_bytes / 8;
+  key_range rest{"", end_of_keys()};
+  for (std::size_t bytes = 0; size_ > rows_kept && bytes < bytes_max;) {
+    const auto keys = first_keys(rest, std::min(size_ - rows_kept, trimmed_rows_per_read));
+    if (keys.empty()) return;
+    for (const auto& key : keys) {
+      charge_.add(open_row_bytes + key.size());
+      bytes += 2 * request_budget::change_overhead_bytes + key.size();
+      erase_existing(key);
+    }
+    rest.from = keys.back() + '\0';
   }
 }
 

@@ -1,5 +1,5 @@
 // A record has at most one stored value and one new value. Any earlier one is *retired*, and not
-// destroyed, if the handler may hold a Reader of it.
+// destroyed, because the handler may hold a Reader or a Builder of it.
 #include <understudy/record.hpp>
 
 #include "runtime/core/records/erased_text_check.hpp"
@@ -52,11 +52,7 @@ void raw_record::discard() {
 }
 
 void raw_record::drop_builder() {
-  if (snapshots_ && snapshots_->has_shown_builder()) {
-    retired_.push_back(std::move(builder_));
-    retired_.push_back(std::move(snapshots_));
-  }
-  builder_.reset();
+  if (builder_) retired_.push_back(std::move(builder_));
 }
 
 void raw_record::flush() {

@@ -19,10 +19,8 @@ namespace understudy {
 /// The copies of one value.
 class snapshots {
  public:
-  /// Returns the root of `edited` as it is now. The result is valid while this object exists, and
-  /// once has_shown_builder() is true, only while `edited` exists.
+  /// Returns the root of `edited` as it is now. The result is valid while both objects exist.
   capnp::AnyPointer::Reader show(capnp::MessageBuilder& edited);
-  bool has_shown_builder() const { return has_shown_builder_; }
 
  private:
   struct copy {

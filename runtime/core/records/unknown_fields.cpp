@@ -407,10 +407,15 @@ std::optional<std::string> dropped_in_list(const struct_layout& layout,
       written[0].getPointerSection().size() < stored[0].getPointerSection().size();
   if (written.size() < stored.size() && !is_narrower) return std::nullopt;
 
+  // A list of the last N has lost its first elements on purpose, and has kept its length.
+  unsigned first_kept = 0;
+  while (first_kept < stored.size() && stored[first_kept] != written[0]) ++first_kept;
+  if (first_kept == stored.size() || is_narrower) first_kept = 0;
+
   std::optional<std::string> part;
   std::ptrdiff_t lost = 0;
-  for (const auto each : stored) {
-    auto unknown = unknown_part_of(layout, each);
+  for (unsigned i = first_kept; i < stored.size(); ++i) {
+    auto unknown = unknown_part_of(layout, stored[i]);
     if (!unknown) continue;
     part = std::move(unknown);
     ++lost;

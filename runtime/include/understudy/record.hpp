@@ -6,7 +6,8 @@
 /// of one request are replicated atomically.
 ///
 /// Lifetimes: a Reader obtained from a record keeps its value until the handler returns, or calls
-/// records::close(). A Builder is valid only until the record is erased, reset or cleared.
+/// records::close(). So does a Builder, but it no longer writes a record that was erased,
+/// reset or cleared.
 ///
 /// Limits: the changes, the reply and the open records of a request are counted while the handler
 /// builds them (docs/reference/limits.md). At a limit, the functions of this header and the setters
@@ -267,7 +268,7 @@ class raw_record {
   /// Returns true if the value from read() lies in the store. A request that changes no record may
   /// then let its reply refer to these bytes, with capnp::Orphanage::referenceExternalData().
   bool is_borrowed() const;
-  /// Deletes the record. Invalidates all Builders of the record.
+  /// Deletes the record.
   void erase();
   /// @internal Writes the buffered changes to the view. The framework calls this function after the
   ///   handler returns, and before records are counted or scanned.

@@ -210,8 +210,8 @@ class table_writer : public table_reader<Row> {
   std::string next_key() const { return this->access().next_key(); }
   /// Deletes the row `key`, if it exists.
   void erase(text_view key) const { this->access().erase(key); }
-  /// Deletes the first rows until `rows_kept` are left. One call deletes at most 1,000 rows, so
-  /// that a long table cannot make the handler exceed its limits. See row_page::has_gap().
+  /// Deletes the first rows until `rows_kept` are left. One call deletes at most about 15,000 rows,
+  /// so that a long table cannot make the handler exceed its limits. See row_page::has_gap().
   void trim(std::uint64_t rows_kept) const { this->access().trim(rows_kept); }
   /// Deletes all rows at once. Their memory is freed in the background.
   void clear() const { this->access().clear(); }

@@ -20,6 +20,7 @@ struct Tag { text @0 :Text; }
 struct Count { times @0 :UInt32; photoBytes @1 :UInt32; }
 struct Fill { rows @0 :UInt32; rowBytes @1 :UInt32; }
 struct Show { asksForMore @0 :Bool; }
+struct Trim {}
 struct Expire {}
 struct Erase {}
 
@@ -43,7 +44,7 @@ struct NewCustomer { address @0 :NewAddress; former @1 :List(NewAddress); moves 
 struct Plant {}
 struct Move {
   how @0 :How;
-  enum How { inPlace @0; anew @1; rebuildingTheList @2; shorteningTheList @3; }
+  enum How { inPlace @0; anew @1; rebuildingTheList @2; shorteningTheList @3; rotatingTheList @4; }
 }
 struct MoveLater { byTimer @0 :Bool; }
 

@@ -18,7 +18,7 @@ using namespace std::chrono_literals;
 using testing::HasSubstr;
 
 struct profile : us::entity<Profile> {
-  using requests = us::list<Rename, RenameRow, Tag, Count, Fill, Show, Erase, Measure>;
+  using requests = us::list<Rename, RenameRow, Tag, Count, Fill, Show, Trim, Erase, Measure>;
   using messages = us::list<Expire>;
   using tables = us::list<us::table<Profile, "rows">>;
 
@@ -56,6 +56,7 @@ struct profile : us::entity<Profile> {
     out.setCount(page.size());
     if (in.getAsksForMore() && page.has_more()) out.setName("more");
   }
+  void on(Trim::Reader) { rows<Profile>().trim(10); }
   void on(Erase::Reader) { erase(); }
   void on(Expire::Reader) { erase(); }
   void on(Measure::Reader) const {}
@@ -84,12 +85,13 @@ TEST(NaturalCode, KeepsWhatReadHasShownOfARecord) {
       [](Rename::Reader) { return std::string{"k"}; },
       [](us::record<Profile>& stored, Rename::Reader in, Profile::Builder out) {
         const auto first = stored.read();
-        stored.edit();
+        auto edited = stored.edit();
         const auto second = stored.read();
         stored.erase();
         stored.reset().setName(in.getName());
         out.setName(first.getName());
         out.setPrevious(second.getName());
+        out.initTags(1).set(0, edited.getName());
       });
   us::simulated_cluster cluster{{.nodes = 1}, people};
   const auto rename = [&](const char* name) {
@@ -101,6 +103,7 @@ TEST(NaturalCode, KeepsWhatReadHasShownOfARecord) {
   const auto old = rename("bob").reply();
   EXPECT_STREQ(old.getName().cStr(), "ann");
   EXPECT_STREQ(old.getPrevious().cStr(), "ann");
+  EXPECT_STREQ(old.getTags()[0].cStr(), "ann");
 }
 
 // A copy for each read would take 100 GB, and exceed the handler's limit on its reads.
@@ -127,6 +130,13 @@ TEST(NaturalCode, FailsIfItTakesAShortenedPageForAWholeOne) {
   EXPECT_THAT(it.call<Show>().error_message(), HasSubstr("has_more()"));
   const auto page = it.call<Show>([](auto in) { in.setAsksForMore(true); }).reply();
   EXPECT_STREQ(page.getName().cStr(), "more");
+}
+
+TEST(NaturalCode, TrimsThousandsOfRowsAtOnce) {
+  us::alone<profile> it{"k"};
+  ASSERT_TRUE(it.call<Fill>([](auto in) { in.setRows(3000); }).done());
+  ASSERT_TRUE(it.call<Trim>().done());
+  EXPECT_EQ(it.call<Show>().reply().getCount(), 10U);
 }
 
 TEST(NaturalCode, IsNotErasedByATimerFromBeforeAnErasure) {
@@ -181,7 +191,8 @@ struct customer : us::entity<OldCustomer> {
     capnp::MallocMessageBuilder memory;
     auto newer = memory.initRoot<NewCustomer>();
     newer.initAddress().setZip("1010");
-    for (auto each : newer.initFormer(2)) each.setZip("2020");
+    for (auto each : newer.initFormer(3)) each.setZip("2020");
+    newer.getFormer()[0].setCity("Linz");
     edit(memory.getRoot<capnp::AnyPointer>().asReader().getAs<OldCustomer>());
   }
   void on(Move::Reader in) {
@@ -190,6 +201,11 @@ struct customer : us::entity<OldCustomer> {
       case Move::How::IN_PLACE: return edit().getAddress().setCity("Graz");
       case Move::How::ANEW: return edit().initAddress().setCity("Graz");
       case Move::How::REBUILDING_THE_LIST: return edit().initFormer(1)[0].setCity("Graz");
+      case Move::How::ROTATING_THE_LIST: {
+        const auto rest =
+            us::erase_if(read().getFormer(), [](auto each) { return each.hasCity(); });
+        return edit().setFormer(us::append(rest, [](auto) {}));
+      }
       case Move::How::SHORTENING_THE_LIST: break;
     }
     edit().setFormer(us::owned_list<OldAddress>{{read().getFormer()[0]}});
@@ -211,7 +227,8 @@ TEST(NaturalCode, CannotDropTheFieldsOfANewerVersion) {
   for (const auto how : {Move::How::ANEW, Move::How::REBUILDING_THE_LIST})
     EXPECT_THAT(it.call<Move>(moving(how)).error_message(),
                 HasSubstr("would drop a field of OldAddress"));
-  for (const auto how : {Move::How::IN_PLACE, Move::How::SHORTENING_THE_LIST})
+  for (const auto how :
+       {Move::How::IN_PLACE, Move::How::ROTATING_THE_LIST, Move::How::SHORTENING_THE_LIST})
     EXPECT_TRUE(it.call<Move>(moving(how)).done());
 }
 

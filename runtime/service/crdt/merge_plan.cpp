@@ -194,6 +194,11 @@ status add_field(field schema_field, merge_plan& plan) {
   return done{};
 }
 
+bool is_stored(const record_kinds::kind& kind) {
+  return (kind.has_name || kind.is_used) && kind.name != entities::hidden_kind &&
+         kind.name != entities::ordered_kind;
+}
+
 /// Returns the plan of `kind`, which is one of `all`.
 result<merge_plan> plan_kind(const record_kinds::kind& kind,
                              const std::vector<record_kinds::kind>& all) {
@@ -286,9 +291,7 @@ std::optional<field> merge_plan::first_field_without_rule() const {
 }
 
 bool lacks_conflict_rule(const service& owner, const record_kinds::kind& kind) {
-  const bool is_stored = (kind.has_name || kind.is_used) && kind.name != entities::hidden_kind &&
-                         kind.name != entities::ordered_kind;
-  if (!is_stored || kind.type.getFields().size() == 0) return false;
+  if (!is_stored(kind) || kind.type.getFields().size() == 0) return false;
   if (kind.merge || owner.kinds().is_last_write_wins(kind.type)) return false;
 
   // An invalid annotation has an error of its own. An expiry time alone merges nothing.
@@ -309,6 +312,7 @@ result<merge_plans> merge_plans::from_service(const service& definition, conflic
     if (!plan) return plan.error();
     if (kind.merge && wrap) plan->custom_merge = wrap(kind);
     plan->needs_siblings = built.exposes_siblings() && lacks_conflict_rule(definition, kind);
+    plan->is_only_kind = std::ranges::count_if(definition.kinds().all(), is_stored) == 1;
     trivial = trivial && plan->is_trivial();
     plans.push_back({kind.prefix(), std::move(*plan)});
   }

@@ -144,7 +144,7 @@ status request_view::check_siblings_were_read() const {
     if (records_.get(key).form != record_form::siblings) continue;
     return failure{errc::invalid_input,
                    fmt::format("a record of the type {0} has concurrent versions, but the handler "
-                               "has read only the newest; call siblings() before edit(), or accept "
+                               "has read only the newest; call siblings() on the record, or accept "
                                "the loss of the others with last_write_wins<{0}>() on the service",
                                plan->type.getShortDisplayName().cStr())};
   }
@@ -180,6 +180,11 @@ std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget,
       if (budget.skips_merges() && found.form == record_form::siblings && found.value) {
         const auto* plan = plans_.find(key);
         if (plan != nullptr && plan->custom_merge) return visit(key, *found.value);
+      } else if (found.form == record_form::siblings) {
+        // The handler sees only the newest version, as after get(). See check_siblings_were_read().
+        const auto* plan = plans_.find(key);
+        if (plan != nullptr && plan->needs_siblings && plan->is_only_kind)
+          read_bases_.try_emplace(std::string{key}, read_base{found.id});
       }
       visit_stored(key, std::move(found), visit);
     });

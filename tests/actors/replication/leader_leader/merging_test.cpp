@@ -148,6 +148,27 @@ TEST(LeaderLeaderMerging, AHandlerThatReadsOnlyTheNewestSiblingIsRejected) {
   EXPECT_EQ(value_at(cluster, "c", "x"), 3);
 }
 
+TEST(LeaderLeaderMerging, AScanThatShowsOnlyTheNewestSiblingIsRejected) {
+  const auto scanning = [] {
+    service s{"counter"};
+    s.on<counter::Add, counter::Total>(
+        [](records<counter::Add>& all, counter::Add::Reader add, counter::Total::Builder) {
+          if (add.getName() == "x") return all["x"].reset().setAmount(add.getAmount());
+          std::vector<std::string> keys;
+          (void)all.scan(0, [&](std::string_view key, auto) { keys.emplace_back(key); });
+          if (add.getName() == "careful") (void)all[keys.at(0)].siblings();
+        });
+    return s;
+  };
+  auto options = leaders(3, test_seed());
+  options.conflicts = conflict_policy::siblings;
+  simulated_cluster cluster{options, scanning};
+  write_at_both_sides(cluster);
+  EXPECT_THAT(add(cluster, "c", "careless").wait().error_message(),
+              testing::HasSubstr("call siblings()"));
+  EXPECT_TRUE(add(cluster, "c", "careful").wait().done());
+}
+
 TEST(LeaderLeaderMerging, ServiceMergeFunctionCombinesAllSiblings) {
   const auto merged = [] {
     auto s = digits();

@@ -302,7 +302,12 @@ class coordinator final : public node_actor, public parent_actor {
     // Reject at once if too few replicas can answer, and otherwise at the deadline.
     const bool lacks_replicas = expected < reads || (overdue && availability_.available() < reads);
     if (confirmed < reads && lacks_replicas) {
-      execute(request, availability_.too_few(reads, availability_.available()));
+      auto refused = availability_.too_few(reads, availability_.available());
+      const bool has_lowered_only_writes =
+          writes == 1 && group_.acknowledge != acknowledgement::async;
+      if (has_lowered_only_writes)
+        refused.text += ", for the read quorum; to write at one replica, also set reads to local";
+      execute(request, std::move(refused));
       return true;
     }
     if (confirmed < reads && overdue) {

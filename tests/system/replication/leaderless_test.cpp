@@ -313,12 +313,14 @@ TEST_F(LeaderlessProcesses, RedisConnectionsChooseTheLevelsOfWrites) {
     EXPECT_EQ(client.run({"CLIENT", "ACKNOWLEDGE", acknowledge}).text, "OK");
     return client.run({"INCR", "n"}).text;
   };
-  const auto rejected = [](const std::string& needed) {
-    return "TRYAGAIN " + needed +
-           " of 3 replicas needed, 1 reachable; the command was not executed";
+  const auto rejected = [](const std::string& needed, const std::string& advice = "") {
+    return "TRYAGAIN " + needed + " of 3 replicas needed, 1 reachable" + advice +
+           "; the command was not executed";
   };
-  EXPECT_EQ(increment("quorum", "async"), rejected("2"));
-  EXPECT_EQ(increment("all", "async"), rejected("3"));
+  const auto* lower_reads =
+      ", for the read quorum; to write at one replica, also set reads to local";
+  EXPECT_EQ(increment("quorum", "async"), rejected("2", lower_reads));
+  EXPECT_EQ(increment("all", "async"), rejected("3", lower_reads));
   EXPECT_EQ(increment("local", "service"), rejected("2"));
   EXPECT_EQ(increment("local", "all"), rejected("3"));
   EXPECT_EQ(increment("local", "async"), "1");

@@ -103,7 +103,7 @@ TEST(LeaderlessLevels, TheFirstRequestOfAClientCanLowerBothLevels) {
     EXPECT_EQ(outcome_of(cluster, begin_add(cluster, node, "x", {.reads = local_reads})), too_few);
     EXPECT_EQ(
         outcome_of(cluster, begin_add(cluster, node, "x", {.acknowledge = acknowledgement::async})),
-        too_few);
+        too_few + ", for the read quorum; to write at one replica, also set reads to local");
   }
 }
 

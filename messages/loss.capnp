@@ -28,6 +28,7 @@ struct Loss {
   partitions @16 :UInt32 = 1;  # Number of partitions of the service.
   etag @17 :UInt64;
   # Digest of the records at `keys` in the state that the group kept after the loss. 0 if unknown.
+  partial @18 :Bool;           # True if other changes of the request have taken effect.
 }
 
 enum LossKind {

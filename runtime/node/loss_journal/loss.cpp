@@ -30,6 +30,7 @@ loss read_loss(message::Loss::Reader from) {
   record.type = from.getType();
   record.body = text_of(from.getBody());
   record.etag = from.getEtag();
+  record.is_partial = from.getPartial();
   return record;
 }
 
@@ -86,6 +87,7 @@ void fill(message::Loss::Builder to, const loss& from) {
   to.setType(from.type);
   if (!from.body.empty()) to.setBody(data_of(from.body));
   to.setEtag(from.etag);
+  to.setPartial(from.is_partial);
 }
 
 std::string encode(const loss& record) {

@@ -57,6 +57,8 @@ struct loss {
   /// discarding the write, or 0 if unknown. If the current hash differs, the records were written
   /// since.
   std::uint64_t etag = 0;
+  /// True if other changes of the request have taken effect, which a replay would repeat.
+  bool is_partial = false;
 };
 
 /// A change to the state of a discarded write in the loss journal, for example from lost to

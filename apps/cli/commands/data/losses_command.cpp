@@ -82,10 +82,11 @@ void print_table(const loss_list& list) {
   std::size_t uncertain = 0;
   for (const auto& entry : list.losses) {
     const auto& lost = entry.record;
+    const auto state = to_string(entry.state) + (lost.is_partial ? " in part" : "");
     print_line("{}  {}  {}  {}  epoch {} entry {}  from {} at {}{}  {}  keys {}  ({})",
                format_time(lost.lost_at_ms), group_name(lost.service, lost.partition),
-               to_string(lost.kind), to_string(entry.state), lost.key.epoch.value,
-               lost.key.index.value, lost.origin_node, lost.node, entry.is_copy() ? " (copy)" : "",
+               to_string(lost.kind), state, lost.key.epoch.value, lost.key.index.value,
+               lost.origin_node, lost.node, entry.is_copy() ? " (copy)" : "",
                decode_request(entry).name, format_keys(entry), lost.reason);
     if (is_lost(entry.state))
       ++(lost.kind == loss_kind::ACKNOWLEDGED ? acknowledged : unacknowledged);

@@ -82,6 +82,7 @@ enum class skip_reason : unsigned char {
   uncertain,
   changed,
   request_not_stored,
+  partly_lost,
   copy,
   without_effect,
   replay_unknown
@@ -98,6 +99,9 @@ const char* explanation_of(skip_reason reason) {
       return "the journal has their keys, but not their requests, which it stores only for "
              "clients' async writes and lost conflicts; write the records again, or restore the "
              "last copy if `status` reports one (docs/operate/recovery.md)";
+    case skip_reason::partly_lost:
+      return "their other changes have taken effect, and a replay would repeat these; "
+             "`losses --json` shows the requests, so make the lost changes by new requests";
     case skip_reason::copy:
       return "another node executed them; replay that node's journal, or use --copies if its disk "
              "is lost";
@@ -118,6 +122,7 @@ bool may_be_lost(const listed_loss& entry) {
 /// Returns nullopt if a write that may_be_lost() is to be submitted again.
 std::optional<skip_reason> reason_to_skip(const listed_loss& entry, const losses_options& options) {
   if (entry.record.body.empty()) return skip_reason::request_not_stored;
+  if (entry.record.is_partial) return skip_reason::partly_lost;
   if (entry.is_copy() && !options.include_copies) return skip_reason::copy;
   if (entry.state == loss_state::REPLAYING) return skip_reason::replay_unknown;
   if (is_lost(entry.state) || options.include_uncertain) return std::nullopt;
@@ -129,7 +134,7 @@ std::optional<skip_reason> reason_to_skip(const listed_loss& entry, const losses
 /// the request has been executed or sent already, or belongs to another journal.
 bool is_failure(skip_reason reason) {
   return reason == skip_reason::uncertain || reason == skip_reason::changed ||
-         reason == skip_reason::request_not_stored;
+         reason == skip_reason::request_not_stored || reason == skip_reason::partly_lost;
 }
 
 /// Tracks the If-Match value for each set of records during a replay. The value starts as the
@@ -265,6 +270,8 @@ status replay_directory(const std::string& data, replay_state& progress) {
       ++progress.skipped[*reason];
       if (reason == skip_reason::uncertain)
         print_result(entry, "skipped", "uncertain: keys " + format_keys(entry));
+      if (reason == skip_reason::partly_lost)
+        print_result(entry, "skipped", "only partly lost: keys " + format_keys(entry));
       if (reason == skip_reason::request_not_stored)
         print_result(entry, "skipped", "the request is not stored: keys " + format_keys(entry));
       continue;

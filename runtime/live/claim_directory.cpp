@@ -1,4 +1,5 @@
 #include "runtime/live/posix/live_disk.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/storage/manifest.hpp"
 
 #include <algorithm>
@@ -26,7 +27,8 @@ failure unknown_owner_error(const live_disk& storage, const std::string& found,
 /// Returns true for files that may exist in an unclaimed data directory: files that the file system
 /// creates, and leftovers of an interrupted claim.
 bool is_ignorable_file(const std::string& name) {
-  return name == "lock" || name == "MANIFEST.new" || name == "lost+found" || name == "cluster_id";
+  return name == "lock" || name == "MANIFEST.new" || name == "lost+found" || name == "cluster_id" ||
+         name == outdated_files_directory;
 }
 
 std::string describe_owner(const std::string& cluster, const std::string& node) {

@@ -97,8 +97,11 @@ std::uint64_t open_directory_id(disk& storage, random_source& random) {
 std::string former_member_text(const std::string& node, exclusion what) {
   if (what == exclusion::directory)
     return "the data directory of " + node +
-           " is outdated, because the node has since run on a newer one: start the node on the "
-           "newer directory, or move these files away to empty its data directory; see \"An "
+           " is outdated, because the node has since run on a newer one: move all its files "
+           "into a new folder " +
+           outdated_files_directory +
+           " within it, and start the node, which "
+           "then lists the writes that the cluster lacks for the command losses; see \"An "
            "outdated directory\" in docs/operate/recovery.md";
   return node +
          " was removed from the cluster, or replaced by another process: to add this machine "

@@ -55,6 +55,10 @@ result<std::uint64_t> renew_directory_id(disk& storage, std::uint64_t previous,
 /// Like load_directory_id(), but first renews the id of a copy, which thus replaces its original.
 std::uint64_t open_directory_id(disk& storage, random_source& random);
 
+/// The folder of a data directory into which an operator moves the files of an outdated one. The
+/// multi-writer replicas then journal the writes that only these files have (log_salvage.hpp).
+inline constexpr const char* outdated_files_directory = "_outdated";
+
 /// What the cluster has excluded.
 enum class exclusion : std::uint8_t { node, directory };
 

@@ -376,7 +376,15 @@ std::vector<write_effect> effects_of(const change& record_change) {
 
   std::vector<write_effect> effects;
   for (const auto& each : decoded->changes) {
-    if (each.id.starts_with(fallback_prefix)) continue;
+    if (each.id.starts_with(fallback_prefix)) {
+      // A map's entry in which handlers have only counted has no other cell.
+      const auto id = without_fallback_prefix(each.id);
+      const bool has_own_change =
+          std::ranges::binary_search(decoded->changes, id, {}, &cell_change::id);
+      if (each.resets && !each.value && !has_own_change)
+        effects.push_back({std::string{id}, change_kind::erase});
+      continue;
+    }
     if (each.resets && !each.value) effects.push_back({std::string{each.id}, change_kind::erase});
     if (!writes(each)) continue;
     const bool is_set_element = each.value->empty() && !each.id.empty();

@@ -139,6 +139,10 @@ constexpr std::string_view entry_counter_prefix{"\xff\xfe"};
 /// repeats a value that a write has only read, and counts only while that cell has no version. A
 /// fallback thus never overwrites a concurrent change, and is never a lost write.
 constexpr std::string_view fallback_prefix{"\xff\xff"};
+/// Returns the id of the cell for which the fallback cell `id` stands in, or else `id` itself.
+constexpr std::string_view without_fallback_prefix(std::string_view id) {
+  return id.starts_with(fallback_prefix) ? id.substr(fallback_prefix.size()) : id;
+}
 
 using field_numbers = std::vector<std::uint64_t>;
 /// Returns the numbers of the fields that a write changed, given the value that the write stored in
@@ -154,7 +158,7 @@ struct write_effect {
 };
 /// Returns the effects of a change that a concurrent write could overwrite, and an `erase` for each
 /// cell that the change empties. Counter increments, added set elements, fallbacks and renewals are
-/// omitted, because a concurrent write never undoes them.
+/// omitted, because a concurrent write never replaces them.
 std::vector<write_effect> effects_of(const change& record_change);
 /// Returns true if a write stores last-write-wins fields that it has only read. Such a write brings
 /// these fields back after a concurrent delete, and so undoes that delete.

@@ -12,6 +12,7 @@
 #include "runtime/service/crdt/records.hpp"
 
 #include "runtime/core/ensure.hpp"
+#include "runtime/service/crdt/renewal.hpp"
 #include "runtime/service/crdt/varint.hpp"
 #include "runtime/storage/state/keyed_hash.hpp"
 
@@ -42,6 +43,14 @@ bool undoes_erase(const change& record_change, const cell_delta* delta, const ce
   const bool stores_whole_record = !delta->changes.empty() && delta->changes.front().id.empty() &&
                                    delta->changes.front().value.has_value();
   return stores_whole_record ? !record_change.base.none() : repeats_fields(*delta);
+}
+
+/// Bounds the memory of record_store::removals_ while a node is unreachable.
+constexpr std::size_t removals_max = 100'000;
+
+std::size_t hash_of_cell(std::string_view key, std::string_view id) {
+  const std::hash<std::string_view> hash;
+  return 31 * hash(key) + hash(without_fallback_prefix(id));
 }
 
 constexpr char chunk_format_version = 1;
@@ -229,6 +238,7 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
   if (delta != nullptr) {
     record_cells.apply(*delta, writer_entry, tag, tag_resolver());
     record_resets(writer_entry, record_change.key, *delta);
+    record_removals(writer_entry, record_change.key, *delta, record_cells);
   } else {
     record_cells.remove_superseded(writer_entry, tag_resolver());
     if (record_change.kind == change_kind::put)
@@ -245,7 +255,11 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
 
   // The cells point into the previous stored record, which the write has freed. Read them again.
   record_cells = siblings_.read_cells(record_change.key);
-  if (auto concurrent = find_cell_conflict(record_cells, writer_entry, tag)) {
+  auto concurrent = find_cell_conflict(record_cells, writer_entry, tag);
+  if (!concurrent) concurrent = find_overridden_write(record_cells, writer_entry, tag);
+  if (!concurrent && delta != nullptr)
+    concurrent = find_undone_removal(writer_entry, record_change.key, *delta);
+  if (concurrent) {
     concurrent->key = record_change.key;
     conflicts->push_back(std::move(*concurrent));
   }
@@ -273,6 +287,68 @@ std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_
   return std::nullopt;
 }
 
+/// Returns a conflict if the entry may leave a concurrent increment or renewal without effect. Only
+/// the schema tells whether a value is a number, and when it expires.
+std::optional<conflict> record_store::find_overridden_write(const cell_map& record_cells,
+                                                            const entry& writer_entry,
+                                                            std::uint64_t tag) const {
+  const auto written_to = [&](std::string_view id) -> const sibling* {
+    const auto* found = record_cells.find(id);
+    if (found == nullptr) return nullptr;
+    const auto written = std::ranges::find(found->siblings, tag, &sibling::tag);
+    return written == found->siblings.end() ? nullptr : &*written;
+  };
+  const auto conflict_with = [&](std::uint64_t other) {
+    return conflict{
+        conflict_kind::updated_both, {}, writer_entry.id, siblings_.dot_of(other), writer_entry.id};
+  };
+  const auto* value = written_to({});
+  const auto* renewed = written_to(renewal_cell_id);
+  if (value == nullptr && renewed == nullptr) return std::nullopt;
+
+  // The entry has removed the renewals and the increments that it had seen.
+  if (const auto* renewals = record_cells.find(renewal_cell_id))
+    for (const auto& each : renewals->siblings) {
+      if (each.tag == tag || each.timestamp < writer_entry.timestamp) continue;
+      if (value != nullptr || overrides_renewal(decode_renewal(renewed->value).deadline_ms,
+                                                decode_renewal(each.value).deadline_ms))
+        return conflict_with(each.tag);
+    }
+  if (value == nullptr) return std::nullopt;
+  for (const auto& each : record_cells.items())
+    for (const auto& contributed : each.contributions)
+      if (contributed.net_value() != 0) return conflict_with(contributed.tag);
+  return std::nullopt;
+}
+
+/// Returns a conflict if `delta` stores an entry of a map whose removal it has not seen.
+std::optional<conflict> record_store::find_undone_removal(const entry& writer_entry,
+                                                          std::string_view key,
+                                                          const cell_delta& delta) const {
+  if (removals_.empty()) return std::nullopt;
+  for (const auto& each : delta.changes) {
+    if (!each.value || each.value->empty()) continue;
+    const auto hash = hash_of_cell(key, each.id);
+    for (auto found = removals_.lower_bound({hash, origin_id{}});
+         found != removals_.end() && found->first.first == hash; ++found)
+      if (!writer_entry.supersedes({found->first.second, found->second}))
+        return conflict{conflict_kind::erased_updated, {}, writer_entry.id, {}, writer_entry.id};
+  }
+  return std::nullopt;
+}
+
+/// Adds the cells that `delta` has emptied to `removals_`. `after` holds the resulting cells.
+void record_store::record_removals(const entry& writer_entry, std::string_view key,
+                                   const cell_delta& delta, const cell_map& after) {
+  if (delta.resets_all) return;
+  for (const auto& each : delta.changes) {
+    const bool is_removal = each.resets && !each.value &&
+                            after.newest_version(without_fallback_prefix(each.id)) == nullptr;
+    if (is_removal && removals_.size() < removals_max)
+      removals_[{hash_of_cell(key, each.id), writer_entry.id.origin}] = writer_entry.id.number;
+  }
+}
+
 /// Keeps the counter resets of `delta` for later merges of snapshots (reset_log.hpp).
 void record_store::record_resets(const entry& writer_entry, std::string_view key,
                                  const cell_delta& delta) {
@@ -293,6 +369,9 @@ void record_store::add_base_vector(const entry& writer_entry) {
 void record_store::set_stable_vector(const version_vector& stable_vector) {
   stable_ = stable_vector;
   if (!clears_.empty()) clears_ = clears_.difference(stable_vector);
+  std::erase_if(removals_, [&](const auto& each) {
+    return stable_vector.covers(dot{each.first.second, each.second});
+  });
   reset_log_.collect_garbage(stable_vector);
 }
 

@@ -22,6 +22,8 @@
 #include "runtime/service/crdt/counters/reset_log.hpp"
 #include "runtime/service/crdt/sibling_store.hpp"
 
+#include <map>
+
 namespace understudy::crdt {
 
 class varint_reader;
@@ -188,6 +190,12 @@ class record_store {
                       const cell_delta* delta, std::uint64_t tag, std::vector<conflict>* conflicts);
   std::optional<conflict> find_cell_conflict(const cell_map& record_cells,
                                              const entry& writer_entry, std::uint64_t tag) const;
+  std::optional<conflict> find_overridden_write(const cell_map& record_cells,
+                                                const entry& writer_entry, std::uint64_t tag) const;
+  std::optional<conflict> find_undone_removal(const entry& writer_entry, std::string_view key,
+                                              const cell_delta& delta) const;
+  void record_removals(const entry& writer_entry, std::string_view key, const cell_delta& delta,
+                       const cell_map& after);
   void record_resets(const entry& writer_entry, std::string_view key, const cell_delta& delta);
   void add_base_vector(const entry& writer_entry);
   void apply_clear(const entry& writer_entry, bool context_covers_all,
@@ -223,6 +231,9 @@ class record_store {
   /// For each writer, the last log entry that erased all records. Dropped once every replica has
   /// applied that entry.
   version_vector clears_;
+  /// For a hash of a key and a cell id, each writer's last log entry that has emptied that cell. A
+  /// removal leaves no tombstone, so only this shows a conflict with it. Dropped like `clears_`.
+  std::map<std::pair<std::size_t, origin_id>, std::uint64_t> removals_;
   /// For each hash slot (bucket of keys), the version vector of the snapshot chunks that were
   /// merged into the slot, or null if there were none. Empty while is_consistent() is true.
   std::vector<std::shared_ptr<const version_vector>> slot_contexts_;

@@ -34,6 +34,16 @@ std::string encode_renewal(const renewal& source);
 /// Decodes the output of encode_renewal(). Malformed input yields zeros for the missing parts.
 renewal decode_renewal(std::string_view bytes);
 
+/// Returns true if a renewal to `deadline_ms` is lost to an older concurrent write that names
+/// `older_deadline_ms`. Renewals by the same duration differ by as much as their nodes' clocks, so
+/// less than a second, the unit of Redis's EXPIRE, does not count.
+constexpr bool overrides_renewal(std::int64_t older_deadline_ms, std::int64_t deadline_ms) {
+  constexpr std::uint64_t tolerance_ms = 1000;
+  const auto excess_ms =
+      static_cast<std::uint64_t>(older_deadline_ms) - static_cast<std::uint64_t>(deadline_ms);
+  return older_deadline_ms > deadline_ms && excess_ms >= tolerance_ms;
+}
+
 /// Bounds the renewals of one peer that this replica may still lack. The times are milliseconds
 /// since 1970.
 struct peer_horizon {

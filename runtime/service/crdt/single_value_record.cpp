@@ -40,13 +40,6 @@ std::int64_t to_expiry(std::int64_t deadline_ms) {
   return deadline_ms == never ? 0 : deadline_ms;
 }
 
-/// Returns the deadline of a serialized record, which must be 8-byte aligned.
-std::int64_t deadline_of(const merge_plan& plan, std::string_view record) {
-  if (!plan.expiry_field) return never;
-  record_message message{record};
-  return to_deadline(message.as(plan.type).get(*plan.expiry_field).as<std::int64_t>());
-}
-
 /// Returns a copy of a serialized record, which must be 8-byte aligned, with another deadline.
 std::string with_deadline(const merge_plan& plan, std::string_view record,
                           std::int64_t deadline_ms) {
@@ -75,6 +68,12 @@ bool is_zero(const field_increment& each) {
 }
 
 }  // namespace
+
+std::int64_t deadline_of(const merge_plan& plan, std::string_view record) {
+  if (!plan.expiry_field) return never;
+  record_message message{record};
+  return to_deadline(message.as(plan.type).get(*plan.expiry_field).as<std::int64_t>());
+}
 
 bool has_expired(const merge_plan& plan, std::string_view record, std::int64_t now_ms) {
   return deadline_of(plan, record) <= now_ms;

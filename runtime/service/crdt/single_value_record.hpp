@@ -27,6 +27,8 @@
 
 namespace understudy::crdt {
 
+/// Returns the deadline (see renewal::deadline_ms) of the serialized, 8-byte aligned `record`.
+std::int64_t deadline_of(const merge_plan& plan, std::string_view record);
 /// Returns true if the serialized, 8-byte aligned `record` has an expiry time of at most `now_ms`.
 bool has_expired(const merge_plan& plan, std::string_view record, std::int64_t now_ms);
 

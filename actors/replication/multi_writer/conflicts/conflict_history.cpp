@@ -5,6 +5,7 @@
 // - A *path* names one field of a record. The empty path stands for the whole record.
 #include "actors/replication/multi_writer/conflicts/conflict_history.hpp"
 
+#include "actors/replication/multi_writer/conflicts/write_notes.hpp"
 #include "actors/replication/multi_writer/requests/request_metadata.hpp"
 
 #include <algorithm>
@@ -55,7 +56,7 @@ void conflict_history::add_write(concurrent_write write) {
 }
 
 void conflict_history::append(concurrent_write write) {
-  if (write.erases_record() && !write.metadata.empty()) last_erase_ = write.id;
+  if (write.kind == crdt::change_kind::erase && !write.metadata.empty()) last_erase_ = write.id;
   bytes_ += bytes_of(write);
   writes_.push_back(std::move(write));
 }
@@ -137,7 +138,9 @@ std::optional<crdt::dot> conflict_history::winner_after(std::size_t count,
     return std::nullopt;
 
   // The first later write has seen all decided writes, so its base was their winner.
-  return later.front().resolves_siblings ? crdt::dot{} : later.front().base;
+  const auto first = std::ranges::find_if_not(later, &concurrent_write::is_note);
+  if (first == later.end()) return current;
+  return first->resolves_siblings ? crdt::dot{} : first->base;
 }
 
 /// Follows the bases from `winner` through the first `count` writes. Stops at an unknown write, at
@@ -211,9 +214,11 @@ std::vector<conflict_history::lost_request> conflict_history::to_requests(
   std::vector<lost_request> requests;
   for (const auto& each : lost) {
     if (writes_[each.index].metadata.empty()) continue;  // A remote write, or a periodic task.
-    requests.push_back({writes_[each.index], each.overwritten_by < writes_.size()
-                                                 ? writes_[each.overwritten_by].node
-                                                 : std::string{}});
+    const bool knows_winner = each.overwritten_by < writes_.size();
+    const auto extent = extent_of(std::span{writes_}.subspan(each.index));
+    requests.push_back({writes_[each.index],
+                        knows_winner ? writes_[each.overwritten_by].node : std::string{},
+                        each.parts >= extent.parts ? extent.records : 0});
   }
   return requests;
 }

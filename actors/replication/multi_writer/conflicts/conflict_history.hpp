@@ -26,6 +26,9 @@ class conflict_history {
   struct lost_request {
     concurrent_write write;    ///< Has no metadata if the write is known only as a sibling.
     std::string winning_node;  ///< Empty if unknown.
+    /// How many records the request must have lost to be lost as a whole. 0 if a part of its change
+    /// of this record has counted.
+    std::uint64_t records_of_whole = 1;
   };
   struct decision {
     /// The lost writes of all nodes. Omits writes without a client request, and requests of which
@@ -39,7 +42,8 @@ class conflict_history {
   /// Adds a write. Adding a write twice is harmless, and takes no memory if the first copy is from
   /// before the scan.
   void add_write(concurrent_write write);
-  /// Returns true if a write with `context` has not seen the latest delete by a local request.
+  /// Returns true if a write with `context` has not seen the latest delete, of the record or of a
+  /// part of it, by a local request.
   bool has_erase_unseen_by(const crdt::version_vector& context) const {
     return !last_erase_.none() && !context.covers(last_erase_);
   }

@@ -7,6 +7,7 @@
 // The functions refer to writes by their indexes in the sorted list.
 #include "actors/replication/multi_writer/conflicts/conflict_resolution.hpp"
 
+#include "actors/replication/multi_writer/conflicts/write_notes.hpp"
 #include "runtime/core/ensure.hpp"
 
 #include <algorithm>
@@ -171,7 +172,7 @@ std::map<std::string_view, index_list> group_by_path(const std::vector<concurren
   std::map<std::string_view, index_list> by_path;
   for (std::size_t i = 0; i < count; ++i) {
     const auto& write = writes[i];
-    if (write.path == repeated_fields_path) continue;
+    if (write.is_note() || write.path == repeated_fields_path) continue;
     const bool is_entry = !write.path.empty() && !write.path.starts_with(crdt::lww_cell_id);
     const bool is_gone =
         !write.is_put() || removed[write.path].covers(write.id) || reset.covers(write.id);
@@ -230,6 +231,49 @@ std::vector<lost_write> find_undone_erases(const std::vector<concurrent_write>& 
   return undone;
 }
 
+/// Returns the removals of map entries among the first `count` writes that a concurrent write of
+/// the entry has undone.
+std::vector<lost_write> find_undone_removals(const std::vector<concurrent_write>& writes,
+                                             std::size_t count) {
+  std::map<std::string_view, crdt::version_vector> removed;
+  crdt::version_vector all_removed;
+  std::set<crdt::dot> resets;
+  std::map<std::string_view, index_list> stores;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto& each = writes[i];
+    if (each.path == crdt::lww_cell_id) resets.insert(each.id);
+    if (each.path == crdt::lww_cell_id || each.path.empty())
+      all_removed.merge(each.context);
+    else if (const auto repeated = read_note(each.path, note_kind::repeated_entry))
+      stores[*repeated].push_back(i);
+    else if (each.is_put())
+      stores[each.path].push_back(i);
+    else if (!each.is_note())
+      removed[each.path].merge(each.context);
+  }
+
+  std::vector<lost_write> undone;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto& removal = writes[i];
+    if (removal.kind != crdt::change_kind::erase || resets.contains(removal.id)) continue;
+    const auto found = stores.find(removal.path);
+    if (found == stores.end() || all_removed.covers(removal.id)) continue;
+
+    // A write that no removal has seen keeps the entry, unless the remover has added it again.
+    const auto concurrent = std::ranges::find_if(found->second, [&](std::size_t each) {
+      const auto& store = writes[each];
+      const bool is_gone = all_removed.covers(store.id) || removed[removal.path].covers(store.id);
+      return !is_gone && !store.has_seen(removal);
+    });
+    if (concurrent == found->second.end()) continue;
+    const bool is_added_again = std::ranges::any_of(found->second, [&](std::size_t each) {
+      return writes[each].has_seen(removal) && !writes[each].has_seen(writes[*concurrent]);
+    });
+    if (!is_added_again) undone.push_back({i, *concurrent});
+  }
+  return undone;
+}
+
 }  // namespace
 
 bool is_earlier(const concurrent_write& a, const concurrent_write& b) {
@@ -280,7 +324,7 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
     if (in_lineage[i]) lineage.push_back(i);
 
   // A write outside the lineage is lost, unless the record looks as if the write had happened.
-  conflict_outcome found{winner, {}, {}};
+  conflict_outcome found{winner, {}, {}, lineage};
   for (std::size_t i = 0; i < count; ++i) {
     const auto& write = writes[i];
     if (in_lineage[i] || write.kind == crdt::change_kind::clear) continue;
@@ -302,9 +346,19 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
 std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& writes,
                                          std::size_t count) {
   const auto by_path = group_by_path(writes, count);
-  auto lost = find_undone_erases(writes, count);
-  std::set<crdt::dot> reported;
-  for (const auto& each : lost) reported.insert(writes[each.index].id);
+  std::vector<lost_write> lost;
+  std::map<crdt::dot, std::size_t> positions;
+  const auto report = [&](const lost_write& found) {
+    const auto [position, is_new] = positions.try_emplace(writes[found.index].id, lost.size());
+    if (is_new)
+      lost.push_back(found);
+    else
+      ++lost[position->second].parts;
+  };
+  std::ranges::for_each(find_undone_erases(writes, count), report);
+  std::ranges::for_each(find_undone_removals(writes, count), report);
+
+  index_list lineage;
   for (const auto& each : by_path) {
     // Decide this field together with the writes that overlap it, such as a delete of the record.
     const auto subset_indexes = writes_overlapping(each.first, by_path);
@@ -312,16 +366,14 @@ std::vector<lost_write> find_lost_writes(const std::vector<concurrent_write>& wr
     for (const auto i : subset_indexes) subset.push_back(writes[i]);
     const auto outcome = resolve_conflict(subset, subset.size());
 
-    // The overlapping writes are reported with their own path, and each entry only once.
-    for (std::size_t i = 0; i < outcome.lost.size(); ++i) {
-      const auto& write = subset[outcome.lost[i]];
-      if (write.path != each.first) continue;
-      const bool is_first_report = reported.insert(write.id).second;
-      if (is_first_report)
-        lost.push_back(
-            {subset_indexes[outcome.lost[i]], subset_indexes[outcome.overwritten_by[i]]});
-    }
+    // The overlapping writes are reported with their own path.
+    for (std::size_t i = 0; i < outcome.lost.size(); ++i)
+      if (subset[outcome.lost[i]].path == each.first)
+        report({subset_indexes[outcome.lost[i]], subset_indexes[outcome.overwritten_by[i]]});
+    if (each.first.empty())
+      for (const auto i : outcome.lineage) lineage.push_back(subset_indexes[i]);
   }
+  std::ranges::for_each(find_overridden_writes(std::span{writes}.first(count), lineage), report);
   return lost;
 }
 

@@ -55,6 +55,7 @@ struct concurrent_write {
   std::string metadata = {};  ///< The encoded request_metadata. Not used for the decision.
 
   bool is_put() const { return kind == crdt::change_kind::put; }
+  bool is_note() const { return kind == crdt::change_kind::merge; }  ///< See write_notes.hpp.
   bool erases_record() const { return kind == crdt::change_kind::erase && path.empty(); }
   bool has_seen(const concurrent_write& other) const { return context.covers(other.id); }
 };
@@ -74,6 +75,7 @@ struct conflict_outcome {
   std::vector<std::size_t> lost;  ///< Indexes into `writes`.
   /// For each lost write, the last write in the winner's lineage that had not seen the lost write.
   std::vector<std::size_t> overwritten_by;
+  std::vector<std::size_t> lineage = {};  ///< The winner and its ancestors, in ascending order.
 };
 /// Decides the first `count` writes, which must be sorted and must affect the same field. `count`
 /// must be positive. A write is not lost if a delete in the winner's lineage has seen the write.
@@ -83,6 +85,7 @@ conflict_outcome resolve_conflict(const std::vector<concurrent_write>& writes, s
 struct lost_write {
   std::size_t index;
   std::size_t overwritten_by;  ///< See conflict_outcome::overwritten_by.
+  std::size_t parts = 1;       ///< How many changes of the record the entry has lost.
 };
 /// Returns the lost writes among the first `count` writes, deciding each field separately. An entry
 /// that is lost in several fields is returned once.

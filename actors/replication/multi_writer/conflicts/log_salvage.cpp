@@ -15,6 +15,7 @@
 #include "actors/replication/multi_writer/conflicts/log_salvage.hpp"
 
 #include "actors/replication/multi_writer/requests/request_metadata.hpp"
+#include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/storage/log/corruption.hpp"
 
 #include <algorithm>
@@ -76,6 +77,31 @@ result<std::optional<salvaged_segment>> read_uncovered_batches(disk& storage,
   return std::optional{std::move(found)};
 }
 
+bool is_outdated(const quarantine& files) {
+  return files.directory.starts_with(outdated_files_directory);
+}
+
+/// Lists the quarantines of the replica whose log is in `log`, also those among the outdated files.
+/// The outdated log first becomes a quarantine, which records the outcome of its salvage.
+result<std::vector<quarantine>> find_logs(const std::shared_ptr<disk>& storage,
+                                          const std::string& log) {
+  auto found = list_quarantines(*storage, parent_of(log));
+  const auto old_log = std::string{outdated_files_directory} + "/" + log;
+  const auto old_directory = parent_of(old_log);
+  if (!found || !storage->list(old_directory)) return found;
+
+  if (auto finished = finish_quarantine(*storage, old_directory); !finished)
+    return finished.error();
+  if (storage->list(old_log))
+    if (auto moved = quarantine_replica(storage, old_directory, quarantine_state::unexamined);
+        !moved)
+      return moved.error();
+  const auto old = list_quarantines(*storage, old_directory);
+  if (!old) return old.error();
+  found->insert(found->end(), (*old).begin(), (*old).end());
+  return found;
+}
+
 void report_unread_log(node_actor& self, const group& replica_group, const failure& error) {
   self.node().ports.log->write(severity::error, "damaged_log_not_read",
                                {{"service", replica_group.name()}, {"reason", error.text}});
@@ -99,9 +125,7 @@ void log_salvage::tick() {
   after_pass_ = phase::finished;
   self_.run_on_lane(
       lane::bulk,
-      [disk = self_.node().ports.disk, directory = parent_of(group_.directory)] {
-        return list_quarantines(*disk, directory);
-      },
+      [disk = self_.node().ports.disk, log = group_.directory] { return find_logs(disk, log); },
       [this](result<std::vector<quarantine>> found) {
         logs_.clear();
         if (found)
@@ -192,7 +216,8 @@ void log_salvage::resume(std::size_t file) {
 void log_salvage::salvage_batch(const entry_bytes& batch) {
   const auto before = store_.records().applied();
   std::vector<crdt::conflict> conflicts;
-  (void)store_.apply_remote_batch(batch, conflicts);
+  const bool was_outdated = is_outdated(logs_.front());
+  if (!was_outdated) (void)store_.apply_remote_batch(batch, conflicts);
   for (const auto& each : conflicts) callbacks_.on_conflict(each);
 
   // The applied vector shows which of the missing entries the store has accepted.
@@ -206,7 +231,10 @@ void log_salvage::salvage_batch(const entry_bytes& batch) {
     // An entry without a request, such as that of a periodic task, was promised to no client.
     if (!decode_metadata(each.metadata)) return;
     ++unrecovered_count_;
-    if (final_pass_) callbacks_.on_lost(each);
+    if (!final_pass_) return;
+    callbacks_.on_lost(each, was_outdated
+                                 ? "only an outdated data directory had the write"
+                                 : "the log was damaged before the write was fully replicated");
   });
 }
 
@@ -226,8 +254,9 @@ void log_salvage::finish_log() {
   const auto& node = self_.node();
   if (recovered_count_ + unrecovered_count_ > 0)
     node.ports.log->write(severity::event,
-                          node.name + ": salvaged the damaged log of " + group_.name() +
-                              ": recovered " + std::to_string(recovered_count_) +
+                          node.name + ": salvaged the " +
+                              (is_outdated(logs_.front()) ? "outdated" : "damaged") + " log of " +
+                              group_.name() + ": recovered " + std::to_string(recovered_count_) +
                               " writes, and recorded " + std::to_string(unrecovered_count_) +
                               " unrecoverable writes in the loss journal");
   recovered_count_ = 0;

@@ -9,6 +9,9 @@
 /// entry's request goes into the loss journal. The salvage is idempotent, and restarts after an
 /// interruption or a failed journal write. It reads the quarantines of a replica oldest first.
 ///
+/// The log of an outdated data directory (former_member_mark.hpp) is read in the same way. Its
+/// increments could count twice, so all its missing entries go into the journal instead.
+///
 /// Snapshot chunks are not merged, so writes that exist only in the corrupted log's snapshot are
 /// not recovered. A quarantine with such writes, or with entries that could not be applied, is
 /// `kept`. Any other is `replaced` (runtime/storage/quarantine.hpp).
@@ -30,7 +33,7 @@ class log_salvage {
   struct callbacks {
     std::function<void(const crdt::conflict&)> on_conflict;
     /// Called for each acknowledged entry that can never be applied.
-    std::function<void(const crdt::entry&)> on_lost;
+    std::function<void(const crdt::entry&, const char* reason)> on_lost;
     /// Called after each segment. Must journal the entries passed to `on_lost`, and then call
     /// `callback` with true if the losses are durable.
     std::function<void(journal_callback callback)> journal_losses;

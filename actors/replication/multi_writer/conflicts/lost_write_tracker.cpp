@@ -6,6 +6,7 @@
 
 #include <understudy/record.hpp>
 
+#include "actors/replication/multi_writer/conflicts/write_notes.hpp"
 #include "actors/replication/multi_writer/reporting.hpp"
 #include "actors/replication/multi_writer/requests/request_metadata.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
@@ -87,7 +88,9 @@ lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_gr
                   on_conflict(each.key, each.is_late);
                   count_conflict(self_.node(), group_, each);
                 },
-                [this](const crdt::entry& lost) { on_unsalvageable_entry(lost); },
+                [this](const crdt::entry& lost, const char* reason) {
+                  on_unsalvageable_entry(lost, reason);
+                },
                 [this](journal_callback callback) {
                   journal(std::exchange(unsalvageable_, {}), std::move(callback));
                 }}),
@@ -257,6 +260,11 @@ void lost_write_tracker::start_scan() {
   const bool log_has_all_writes = store_.latest_index() == scan.last;
   for (auto& [key, conflict] : unresolved_) {
     skip_compacted_entries(conflict);
+    if (conflict.updated_during_scan) {
+      conflict.noted = scanned_applied_;
+      if (const auto unnoted = std::exchange(conflict.first_unnoted, {}); !unnoted.is_none())
+        conflict.next_index = std::clamp(unnoted, directory.first(), conflict.next_index);
+    }
     scan.next = std::min(scan.next, conflict.next_index);
     conflict.history.begin_scan();
     scan.history_bytes += conflict.history.bytes();
@@ -325,11 +333,20 @@ void lost_write_tracker::collect_writes(const crdt::entry& source, log_index ind
   const auto add = [&](unresolved_conflict& conflict, const crdt::change& change) {
     if (!conflict.in_scan || index < conflict.next_index) return;
     const auto bytes_before = conflict.history.bytes();
-    for (auto& effect : crdt::effects_of(change)) {
+    auto effects = crdt::effects_of(change);
+    auto notes = select_notes(conflict, source, change, index);
+    if (source.node == self_.node().name && !(effects.empty() && notes.empty()))
+      if (auto extent = extent_note_of(source, change)) notes.push_back(std::move(*extent));
+    for (auto& note : notes) effects.push_back({std::move(note), crdt::change_kind::merge});
+    for (auto& effect : effects) {
       const bool resolves_siblings = change.resolves_siblings || !effect.path.empty();
+      const bool can_be_lost = effect.kind != crdt::change_kind::merge ||
+                               read_note(effect.path, note_kind::increment) ||
+                               read_note(effect.path, note_kind::renewal);
       conflict.history.add_write({source.id, source.timestamp, std::string{source.node},
                                   change.base, source.context, effect.kind, resolves_siblings,
-                                  std::move(effect.path), metadata_for(conflict)});
+                                  std::move(effect.path),
+                                  can_be_lost ? metadata_for(conflict) : ""});
     }
 
     // Every increment repeats fields. If all were added, a busy record could never be decided.
@@ -352,6 +369,27 @@ void lost_write_tracker::collect_writes(const crdt::entry& source, log_index ind
     else if (const auto found = unresolved_.find(change.key); found != unresolved_.end())
       add(found->second, change);
   }
+}
+
+/// Returns those notes of `change` that can matter for `conflict`.
+std::vector<std::string> lost_write_tracker::select_notes(unresolved_conflict& conflict,
+                                                          const crdt::entry& source,
+                                                          const crdt::change& change,
+                                                          log_index index) const {
+  auto notes = notes_of(change, group_.plans.find(change.key));
+  std::erase_if(notes, [&](const std::string& note) {
+    if (read_note(note, note_kind::repeated_entry))
+      return !conflict.history.has_erase_unseen_by(source.context);
+
+    // An increment overrides nothing, and other nodes report their own losses.
+    const bool is_increment = read_note(note, note_kind::increment).has_value();
+    if (is_increment && source.node != self_.node().name) return true;
+    if (!is_increment && !read_note(note, note_kind::renewal)) return false;
+    if (conflict.noted.covers(source.id)) return false;
+    if (conflict.first_unnoted.is_none()) conflict.first_unnoted = index;
+    return true;
+  });
+  return notes;
 }
 
 /// Counts the `added_bytes` by which the history of `conflict` has grown. If the histories are
@@ -417,6 +455,7 @@ void lost_write_tracker::finish_scan() {
 /// node in `unjournaled_`. `scanned_to` is the last log record of the scan.
 void lost_write_tracker::decide_conflicts(log_index scanned_to) {
   std::map<loss_key, loss> losses;  // A request that lost several records is one loss.
+  std::map<loss_key, std::uint64_t> wholly_lost_records;
   std::size_t history_bytes = 0;
   for (const auto& [key, conflict] : unresolved_)
     if (!conflict.in_scan) history_bytes += conflict.history.bytes();
@@ -428,11 +467,16 @@ void lost_write_tracker::decide_conflicts(log_index scanned_to) {
     // Collect the local requests that have lost.
     const auto decision = conflict.history.decide(scanned_stable_, conflict.winner);
     if (decision.incomplete) ++incomplete_count_;
-    for (const auto& [write, winning_node] : decision.lost) {
-      if (write.node != self_.node().name) continue;
+    const auto* plan = group_.plans.find(key);
+    const bool keeps_all_versions = plan != nullptr && (plan->needs_siblings || plan->custom_merge);
+    for (const auto& [write, winning_node, records_of_whole] : decision.lost) {
+      if (write.node != self_.node().name || (keeps_all_versions && write.is_put())) continue;
       const auto winner = winning_node.empty() ? "another node" : winning_node;
       auto item = make_loss(write, {}, winner + " wrote the same record concurrently");
-      losses.try_emplace(item.key, item).first->second.keys.push_back(key);
+      auto& listed = losses.try_emplace(item.key, item).first->second;
+      listed.keys.push_back(key);
+      if (records_of_whole > 0) ++wholly_lost_records[item.key];
+      listed.is_partial = records_of_whole == 0 || wholly_lost_records[item.key] < records_of_whole;
     }
 
     // Forget a resolved conflict. Keep the history of any other while there is memory for it.
@@ -480,7 +524,7 @@ loss lost_write_tracker::make_loss(const concurrent_write& lost, std::vector<std
           .body = std::string{request.body}};
 }
 
-void lost_write_tracker::on_unsalvageable_entry(const crdt::entry& lost) {
+void lost_write_tracker::on_unsalvageable_entry(const crdt::entry& lost, const char* reason) {
   std::vector<std::string> keys;
   for (const auto& each : lost.changes)
     if (!each.key.empty()) keys.emplace_back(each.key);
@@ -490,8 +534,7 @@ void lost_write_tracker::on_unsalvageable_entry(const crdt::entry& lost) {
                                .base = {},
                                .context = {},
                                .metadata = expand_metadata(lost)};
-  unsalvageable_.push_back(make_loss(write, std::move(keys),
-                                     "the log was damaged before the write was fully replicated"));
+  unsalvageable_.push_back(make_loss(write, std::move(keys), reason));
 }
 
 void lost_write_tracker::journal(std::vector<loss> lost, journal_callback callback) {
@@ -572,6 +615,7 @@ void lost_write_tracker::restore_checkpoint(std::string_view bytes) {
     const auto [position, added] = unresolved_.try_emplace(std::string{in.text()});
     auto& conflict = position->second;
     conflict.next_index = directory.first();
+    conflict.updated_during_scan = true;
     if (!scanned->covers(directory.compacted_vector()))
       conflict.history.add_gap(directory.compacted_vector());
     const bool is_intact =

@@ -69,6 +69,10 @@ class lost_write_tracker {
     bool in_scan = false;  ///< True if the running scan collects the record's writes.
     bool updated_during_scan = false;
     std::optional<crdt::dot> winner;  ///< The record's winner when the running scan started.
+    /// The entries whose increments and renewals are collected: those from before the latest
+    /// conflict. With the later ones too, the conflict of a busy counter would never be resolved.
+    crdt::version_vector noted;
+    log_index first_unnoted;  ///< The first log record of which a scan has left some out.
   };
   struct log_scan {
     log_index next;
@@ -96,13 +100,15 @@ class lost_write_tracker {
   void resume_scan();
   void scan_record(const log_entry& record);
   void collect_writes(const crdt::entry& source, log_index index);
+  std::vector<std::string> select_notes(unresolved_conflict& conflict, const crdt::entry& source,
+                                        const crdt::change& change, log_index index) const;
   void charge_or_postpone(unresolved_conflict& conflict, std::size_t added_bytes);
   void finish_scan();
   void decide_conflicts(log_index scanned_to);
   void report_incomplete(const std::string& records) const;
   loss make_loss(const concurrent_write& lost, std::vector<std::string> keys,
                  std::string reason) const;
-  void on_unsalvageable_entry(const crdt::entry& lost);
+  void on_unsalvageable_entry(const crdt::entry& lost, const char* reason);
   void journal(std::vector<loss> lost, journal_callback callback);
   void journal_decided_losses();
   void save_conflict_list();

@@ -280,6 +280,33 @@ TEST_F(ExpiryMerging, ADeleteOfACounterThatLosesToASetIsListed) {
   EXPECT_EQ(lost_writes_at("a"), 1u);
 }
 
+TEST_F(ExpiryMerging, IncrementsAreListedOnlyIfAConcurrentValueIsNoNumber) {
+  partition();
+  for (const auto* key : {"text", "text", "number", "number at last"}) run("a", {"INCR", key});
+  for (const auto* key : {"text", "number at last"}) run("b", {"SET", key, "abc"});
+  for (const auto* key : {"number", "number at last"}) run("b", {"SET", key, "5"});
+  expect_after_heal({"GET", "text"}, "abc");
+  EXPECT_EQ(run("a", {"GET", "number at last"}), "6");
+  EXPECT_EQ(lost_writes_at("a"), 2u);
+  EXPECT_EQ(lost_writes_at("b"), 0u);
+}
+
+TEST_F(ExpiryMerging, ARenewalIsListedIfAnOlderWriteOverridesIt) {
+  const std::vector<words> older{{"SET", "0", "new"},
+                                 {"PERSIST", "1"},
+                                 {"EXPIRE", "2", "900"},
+                                 {"EXPIRE", "3", "500"},
+                                 {"SET", "4", "new", "EX", "100"}};
+  for (const auto& each : older) ASSERT_EQ(run("a", {"SET", each[1], "old", "EX", "600"}), "OK");
+  partition();
+  for (const auto& each : older) run("b", each);
+  cluster_.advance(1s);
+  for (const auto& each : older) ASSERT_EQ(run("a", {"EXPIRE", each[1], "500"}), "1");
+  expect_after_heal({"TTL", "0"}, "-1");
+  EXPECT_EQ(lost_writes_at("a"), 3u);
+  EXPECT_EQ(lost_writes_at("b"), 0u);
+}
+
 TEST_F(ExpiryMerging, CounterDoesNotGrowWithRestarts) {
   std::vector<std::uint64_t> sizes;
   for (int i = 0; i < 10; ++i) {

@@ -134,6 +134,9 @@ TEST(LeaderLeaderLosses, EachLostChangeOfAFieldIsListed) {
   for (const auto& node : cluster.nodes()) listed += std::ssize(losses_at(cluster, node));
   EXPECT_GT(listed, 20);
   EXPECT_EQ(listed, value_at(cluster, "a", "x"));
+  for (const auto& node : cluster.nodes())
+    for (const auto& each : losses_at(cluster, node))
+      EXPECT_TRUE(each.is_partial) << "a replay would repeat the increment";
 }
 
 // {a} | {b}, and c is down. The conflict cannot be decided, because c may have unknown writes.
@@ -449,6 +452,7 @@ TEST(LeaderLeaderLosses, ARequestThatLostSeveralRecordsIsListedOnceWithAllKeys) 
   const auto all = losses_at(cluster, "a");
   ASSERT_EQ(all.size(), 1u);
   EXPECT_EQ(all[0].keys.size(), 2u);
+  EXPECT_FALSE(all[0].is_partial);
 }
 
 /// Returns a service that sets the title of an article, or the author if the amount is negative. An
@@ -482,6 +486,7 @@ TEST(LeaderLeaderLosses, AFieldThatIsLostIsListed) {
   cluster.advance(5s);
   expect_losses(cluster, "a", 1);
   expect_losses(cluster, "b", 0);
+  EXPECT_FALSE(losses_at(cluster, "a").at(0).is_partial);
 }
 
 TEST(LeaderLeaderLosses, ARequestThatSetSeveralFieldsAndLostOneIsListed) {
@@ -497,6 +502,7 @@ TEST(LeaderLeaderLosses, ARequestThatSetSeveralFieldsAndLostOneIsListed) {
   ASSERT_TRUE(agree(cluster));
   cluster.advance(5s);
   expect_losses(cluster, "a", 1);
+  EXPECT_TRUE(losses_at(cluster, "a").at(0).is_partial);
 }
 
 /// Returns a service that deletes an article for the amount 0, sets its title for a negative
@@ -533,6 +539,65 @@ TEST(LeaderLeaderLosses, ADeleteIsListedIfAnIncrementBringsTheFieldsBack) {
   cluster.advance(5s);
   expect_losses(cluster, "a", 1);
   expect_losses(cluster, "b", 0);
+}
+
+/// Returns a service that removes the only tally of a poll for the amount 0, labels it for a
+/// negative amount, and counts any other amount in it.
+service polls() {
+  service s{"counter"};
+  s.on<counter::Add, counter::Total>(
+      [](counter::Add::Reader add) { return add.getName(); },
+      [](record<merges::Poll>& kept, counter::Add::Reader add, counter::Total::Builder) {
+        if (add.getAmount() == 0) return (void)kept.edit().initTallies(0);
+        if (kept.read().getTallies().size() == 0) kept.edit().initTallies(1)[0].setName("yes");
+        auto tally = kept.edit().getTallies()[0];
+        if (add.getAmount() < 0) return tally.setLabel("a label");
+        tally.setVotes(tally.getVotes() + add.getAmount());
+      });
+  return s;
+}
+
+// {a} | {b, c}. Node a removes the entry of a map, which node b labels or counts in.
+TEST(LeaderLeaderLosses, ARemovalOfAnEntryIsListedIfTheEntryComesBack) {
+  simulated_cluster cluster{leaders(3, test_seed()), polls};
+  ASSERT_TRUE(all_lead(cluster));
+  const std::vector<std::string> names{"labelled", "counted", "removed at both", "untouched"};
+  for (const auto& name : names) add_now(cluster, "a", name, 5);
+  ASSERT_TRUE(agree(cluster));
+  cluster.network().isolate({"a"});
+  for (const auto& name : names) add_now(cluster, "a", name, 0);
+  add_now(cluster, "b", "labelled", -1);
+  add_now(cluster, "b", "counted", 1);
+  for (const auto amount : {1, 0}) add_now(cluster, "b", "removed at both", amount);
+  cluster.network().heal();
+  ASSERT_TRUE(agree(cluster));
+  cluster.advance(5s);
+  const auto lost = losses_at(cluster, "a");
+  ASSERT_EQ(lost.size(), 2u);
+  EXPECT_TRUE(lost[0].keys.at(0).ends_with("labelled"));
+  EXPECT_TRUE(lost[1].keys.at(0).ends_with("counted"));
+  expect_losses(cluster, "b", 0);
+}
+
+TEST(LeaderLeaderLosses, ASiblingThatAHandlerMustResolveIsNotListed) {
+  const auto with_siblings = [] {
+    service s{"counter"};
+    s.on<counter::Add, counter::Total>(
+        [](counter::Add::Reader add) { return add.getName(); },
+        [](record<counter::Add>& kept, counter::Add::Reader add, counter::Total::Builder) {
+          kept.reset().setAmount(add.getAmount());
+        });
+    return s;
+  };
+  auto options = leaders(3, test_seed());
+  options.conflicts = conflict_policy::siblings;
+  simulated_cluster cluster{options, with_siblings};
+  ASSERT_TRUE(all_lead(cluster));
+  cluster.network().isolate({"a"});
+  for (const auto* node : {"a", "b"}) add_now(cluster, node, "x");
+  cluster.network().heal();
+  cluster.advance(5s);
+  for (const auto* node : {"a", "b"}) expect_losses(cluster, node, 0);
 }
 
 }  // namespace

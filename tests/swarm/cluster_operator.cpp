@@ -6,6 +6,7 @@
 #include "actors/cluster/backup/take_backup.hpp"
 #include "actors/cluster/metadata/founder.hpp"
 #include "actors/cluster/metadata/settings_rules.hpp"
+#include "messages/text.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
@@ -316,7 +317,22 @@ void cluster_operator::drain() {
 
 void cluster_operator::remove() {
   const auto name = any_member();
-  send("remove " + name, [&](auto command) { command.setRemove(name); });
+  if (random_.bernoulli(0.5)) {
+    remove_and_lose_writes(name);
+    return;
+  }
+  names awaited;
+  for (const auto& [service, group] : cluster_.view()->placements)
+    if (group.has_several_writers()) awaited.push_back(service);
+  send("remove " + name, [&](auto command) {
+    command.setRemove(name);
+    write_names(awaited, command.initAwaitedServices(static_cast<unsigned>(awaited.size())));
+  });
+}
+
+void cluster_operator::remove_and_lose_writes(const std::string& name) {
+  cluster_.damage.given_up.insert(name);
+  send("remove " + name + " --lose-writes", [&](auto command) { command.setRemove(name); });
 }
 
 void cluster_operator::pause_moves() {
@@ -676,6 +692,10 @@ void cluster_operator::follow_advice() {
     if (node.running()) continue;
     const auto member =
         check_membership(*sim::make_disk_port(std::make_shared<sim::disk_access>(node.disk())));
+    if (!member && member.error().text == former_member_text(name, exclusion::directory)) {
+      cluster_.set_files_aside(name);
+      continue;
+    }
     // Only a node that has joined can have had a predecessor of the same name.
     if (!member && member.error().code == errc::wrong_owner &&
         (cluster_.machines.at(name).joined ||
@@ -743,6 +763,10 @@ std::string cluster_operator::finish() {
     remaining += unfreeze();
   remaining += continue_joins() + fail_blocked_flows();
   const auto view = cluster_.view();
+  for (const auto& each : view->nodes)
+    if (each.keeps_writes && each.membership == node_membership::leaving &&
+        !cluster_.world().node(each.name).running())
+      remove_and_lose_writes(each.name);
   if (view->are_moves_paused)
     remaining += send("resume", [](auto command) { command.setResumeMoves(); });
   return remaining;

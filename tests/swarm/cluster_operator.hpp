@@ -72,6 +72,7 @@ class cluster_operator {
   /// With `is_random`, the node may be a witness, or have any priority, weight, zone and host.
   void add_node(bool is_random);
   void switch_version(const std::string& name, bool is_second);
+  void remove_and_lose_writes(const std::string& name);
   void start_init(const std::string& name);
   void return_volume(const std::string& name, const sim::disk_backup& volume, duration left_at);
   std::string any_member();

@@ -398,8 +398,12 @@ void deployment::record_reported_gaps() {
   const auto& entries = world_.timeline().entries();
   for (auto each = entries.rbegin(); each != entries.rend() && each->time >= since; ++each) {
     // docs/operate/scaling.md: the cluster gives up the writes of a node that stays unreachable.
-    if (each->name == "hand_over_abandoned")
-      excuses_.add(std::string{each->field("peer")}, loss_cause::disk);
+    if (each->name == "hand_over_abandoned") {
+      const std::string peer{each->field("peer")};
+      if (!damage.given_up.contains(peer) && !damage.has_lost_disk && !damage.has_lost_commits)
+        world_.fail("the cluster has given up the writes of " + peer + " without --lose-writes");
+      excuses_.add(peer, loss_cause::disk);
+    }
     if (each->name == "log_damaged")
       for (const auto& file : damage.files[each->node])
         if (file.path.ends_with(".log") &&
@@ -536,6 +540,17 @@ void deployment::reset(const std::string& name) {
   journals.read(world_.node(name));
   excuses_.add(name, loss_cause::disk);
   world_.node(name).restart_empty();
+}
+
+void deployment::set_files_aside(const std::string& name) {
+  auto& node = world_.node(name);
+  sim::disk_backup moved{{outdated_files_directory, nullptr}};
+  for (const auto& [path, content] : node.disk().back_up())
+    if (!path.empty()) moved.emplace(outdated_files_directory + ("/" + path), content);
+  reset(name);
+  node.kill();
+  node.disk().restore(moved, /*copied=*/false);
+  node.start();
 }
 
 duration deployment::sync_interval_of(const std::string& service) const {

@@ -55,6 +55,7 @@ struct damage {
   std::set<fault_kind> faults;
   double drift_ppm = 0;  ///< The largest difference between the rates of two clocks.
   bool has_lost_disk = false;
+  std::set<std::string> given_up;  ///< The nodes that were removed with --lose-writes.
   /// The nodes whose disks were lost before any node had stored the first view.
   std::vector<node_id> lost_before_init;
   /// The nodes whose files were damaged before the cluster existed, when any loss was survivable.
@@ -127,6 +128,8 @@ class deployment {
   bool try_swap_disk(const std::string& name);
   /// Starts `name` on an empty directory, as the operator does with a node that refuses its files.
   void reset(const std::string& name);
+  /// Like reset(), but moves the files into the folder for those of an outdated directory.
+  void set_files_aside(const std::string& name);
   /// Lets `length` pass at almost no cost, by pausing all nodes. To a node, that differs from an
   /// idle time only in that all its timers are due at once.
   void pass_time(duration length);

@@ -107,6 +107,29 @@ TEST_F(Directories, AnAbandonedOneIsRefused) {
   EXPECT_EQ(add("b", 0), 1003);
 }
 
+TEST_F(Directories, TheJournalListsTheWritesThatOnlyAnOutdatedOneHas) {
+  create("abc", {{"replication", "'leader-leader'"}});
+  add("c", 1000);
+  cluster_->world().run_for(1s);
+  for (const auto* each : {"a", "b"}) node(each).kill();
+  ASSERT_EQ(add("c", 7), 1007);
+  const auto volume = unmount("c");
+  node("c").restart_empty();
+  for (const auto* each : {"a", "b"}) node(each).start();
+  settle();
+  boot("c", volume);
+  expect_refusal("c");
+  EXPECT_THAT(node("c").exit_message(), testing::HasSubstr(outdated_files_directory));
+
+  cluster_->set_files_aside("c");
+  settle();
+  cluster_->world().run_for(3s);
+  cluster_->journals.read(node("c"));
+  EXPECT_TRUE(cluster_->journals.lists("INCRBY n 7"));
+  EXPECT_FALSE(cluster_->journals.lists("INCRBY n 1000"));
+  EXPECT_EQ(add("c", 0), 1000);
+}
+
 TEST_F(Directories, OneThatNoViewCanRefuseCountsNothingTwice) {
   for (const auto* pattern : {"'leader-leader'", "'leaderless'"}) {
     create("abc", {{"replication", pattern}});

@@ -34,9 +34,8 @@ std::string describe_former_path(const toml_reader& from, const std::string& key
   const auto current = path_from_file(*location.file, path);
   if (path.empty() || is_in_use(key, current)) return {};
 
-  std::error_code ignored;
-  const auto target = fs::canonical(resolve_path(*location.file), ignored).string();
-  for (const auto& former : {resolve_path(path), path_from_file(target, path)})
+  const auto beside_link = (fs::path{*location.file}.parent_path() / path).string();
+  for (const auto& former : {resolve_path(path), resolve_path(beside_link)})
     if (is_in_use(key, former))
       return fmt::format(
           "{0}:{1}: {2}: a relative path starts at the directory of this file, and so means {3}, "

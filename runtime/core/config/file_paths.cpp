@@ -13,6 +13,21 @@ bool is_descriptor(const std::string& file) {
   return file == "/dev/stdin" || file.starts_with("/dev/fd/") || file.starts_with("/proc/self/fd/");
 }
 
+/// Returns the directory at which the relative paths of `file` start.
+std::filesystem::path directory_of_file(const std::filesystem::path& file) {
+  std::error_code ignored;
+  if (!std::filesystem::is_symlink(file, ignored)) return file.parent_path();
+  const auto target = std::filesystem::canonical(file, ignored);
+  if (target.empty()) return file.parent_path();
+
+  // Kubernetes keeps the files of a volume in a directory such as "..2027_01_09_10_00_00.1", which
+  // it replaces at each update. The same path without that directory stays valid.
+  std::filesystem::path directory;
+  for (const auto& part : target.parent_path())
+    if (!part.string().starts_with("..")) directory /= part;
+  return directory;
+}
+
 bool has_shell_syntax(const std::string& name) {
   if (name.starts_with('~') || name.find_first_of("`*?") != std::string::npos) return true;
   // A `${` is the file's own syntax, which stays in a path if it is escaped or for another node.
@@ -25,7 +40,7 @@ bool has_shell_syntax(const std::string& name) {
 
 std::string path_from_file(const std::string& file, const std::string& path) {
   if (path.empty() || is_descriptor(file)) return resolve_path(path);
-  return resolve_path((std::filesystem::path{file}.parent_path() / path).string());
+  return (directory_of_file(resolve_path(file)) / path).string();
 }
 
 std::string find_shell_syntax(const std::string& path) {

@@ -8,9 +8,8 @@ namespace understudy {
 
 /// Returns the place that `path` denotes in the configuration file `file`. Keeps an empty path.
 ///
-/// If `file` is a link, the directory of the link counts, because Kubernetes replaces the target's
-/// directory at each update. A file without a directory, such as a pipe, uses the working
-/// directory.
+/// If `file` is a link, the directory of its target counts. A file without a directory, such as a
+/// pipe, uses the working directory.
 std::string path_from_file(const std::string& file, const std::string& path);
 
 /// Returns the first part of `path` that only a shell would expand, such as "~" or "$HOME", or an

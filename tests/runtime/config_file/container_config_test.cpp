@@ -80,6 +80,27 @@ TEST_F(ContainerConfig, RelativePathsStartAtTheFile) {
   EXPECT_EQ(load(insecure + pod_table("a", "data = '/srv/a'"))->nodes[0].data, "/srv/a");
 }
 
+TEST_F(ContainerConfig, LinkToTheFileMeansTheSamePaths) {
+  namespace fs = std::filesystem;
+  ASSERT_TRUE(load(relative_paths));
+  const auto root = fs::canonical(directory.path());
+  const auto data_through = [](const fs::path& link) {
+    return load_config(link, {{"kv"}, {"redis"}})->nodes[0].data;
+  };
+  fs::create_directories(root / "etc/data");
+  fs::create_symlink("../kv.toml", root / "etc/kv.toml");
+  EXPECT_EQ(data_through(root / "etc/kv.toml"), root / "data");
+  std::ofstream{root / "etc/data/MANIFEST"}.flush();
+  EXPECT_FALSE(check_former_paths(root / "etc/kv.toml", {"a"}));
+
+  // A ConfigMap has this layout.
+  fs::create_directories(root / "pod/..2027_01_09");
+  fs::copy(root / "kv.toml", root / "pod/..2027_01_09");
+  fs::create_symlink("..2027_01_09", root / "pod/..data");
+  fs::create_symlink("..data/kv.toml", root / "pod/kv.toml");
+  EXPECT_EQ(data_through(root / "pod/kv.toml"), root / "pod/data");
+}
+
 TEST_F(ContainerConfig, PathForAShellIsRefusedUnlessItExists) {
   for (const std::string part : {"~", "~ann", "$HOME", "$(pwd)", "`pwd`", "disk*"}) {
     const auto text = insecure + pod_table("a", "data = '" + part + "/a'");

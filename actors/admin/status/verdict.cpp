@@ -610,7 +610,7 @@ void add_shared_machines(const cluster_health& health, finding_list& found) {
 
   for (const auto& [machine, nodes] : machines)
     if (nodes.size() > 1)
-      found.emplace_back(finding_code::zone_imbalance, nodes,
+      found.emplace_back(finding_code::shared_machine, nodes,
                          fmt::format("{} run on the machine {}, and would fail together",
                                      fmt::join(nodes, ", "), printable(machine)),
                          "add a machine if none is free, and move the nodes apart, one at a time");

@@ -118,6 +118,7 @@ constexpr finding_kind finding_table[] = {
     {finding_code::check_outvoted, "check_outvoted", healthy},
     {finding_code::singleton_failed, "singleton_failed", healthy},
     {finding_code::zone_imbalance, "zone_imbalance", healthy},
+    {finding_code::shared_machine, "shared_machine", healthy},
     {finding_code::moves_paused, "moves_paused", healthy},
     {finding_code::no_spare_room, "no_spare_room", healthy},
     {finding_code::step_missing_in_upgrade, "step_missing_in_upgrade", healthy},

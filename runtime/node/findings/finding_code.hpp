@@ -109,6 +109,7 @@ enum class finding_code : unsigned char {
   check_outvoted,
   singleton_failed,
   zone_imbalance,
+  shared_machine,
   moves_paused,
   no_spare_room,
   step_missing_in_upgrade,

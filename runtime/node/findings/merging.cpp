@@ -213,6 +213,7 @@ std::optional<finding> rebuild_finding(finding_code code, const std::vector<std:
     case finding_code::replica_behind:
     case finding_code::unknown:
     case finding_code::ok:
+    case finding_code::shared_machine:
     case finding_code::step_missing_in_upgrade:
     case finding_code::entity_type_missing:
     case finding_code::work_parked:

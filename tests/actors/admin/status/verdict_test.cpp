@@ -201,6 +201,7 @@ TEST_F(Verdict, WarnsAboutNodesOnOneMachine) {
   EXPECT_EQ(codes(), "ok");
   third.setMachine("m1");
   EXPECT_THAT(findings_of(health()).back().reason, HasSubstr("a, c run on the machine m1"));
+  EXPECT_EQ(findings_of(health()).back().code, finding_code::shared_machine);
   EXPECT_THAT(verdict(), StartsWith("healthy"));
 }
 

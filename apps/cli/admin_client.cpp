@@ -11,6 +11,7 @@
 #include "runtime/live/net/http/http_client.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <thread>
@@ -134,6 +135,15 @@ void warn_of_nodes_behind(const std::vector<std::string>& names) {
                "warning: {} has not confirmed the change, and follows when it reaches another "
                "node; stop it if it is revoked, or if the change cannot wait",
                each);
+}
+
+status require_confirmation(const std::vector<std::string>& behind) {
+  if (behind.empty()) return done{};
+  return failure{errc::timed_out,
+                 fmt::format("the change is committed, but not confirmed by {}; such a node grants "
+                             "the former rights until it reaches another node, so reconnect it or "
+                             "keep it stopped",
+                             fmt::join(behind, ", "))};
 }
 
 std::chrono::milliseconds call_timeout(const cluster_config& config) {

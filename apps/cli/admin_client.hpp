@@ -51,6 +51,9 @@ std::string explanation_in(const http_response& response);
 /// Warns on stderr of the nodes `names`, which have not confirmed a change.
 void warn_of_nodes_behind(const std::vector<std::string>& names);
 
+/// Fails if there are nodes `behind`, which have not confirmed that a right is withdrawn.
+status require_confirmation(const std::vector<std::string>& behind);
+
 /// Returns the HTTP timeout for a request or a command, which is 2 s more than the node waits.
 std::chrono::milliseconds call_timeout(const cluster_config& config);
 

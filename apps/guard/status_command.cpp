@@ -214,14 +214,13 @@ int take_over(const config& settings, const std::string& name, bool without_fenc
 
 int set_maintenance(const config& settings, const std::string& name, bool enabled) {
   const auto* node = settings.cluster.find_node(name);
-  const bool steps_down = enabled && node != nullptr && node_report{settings, *node}.is_active();
   const auto exit_code =
       post_to_node(settings, name, enabled ? "/api/v1/maintenance/on" : "/api/v1/maintenance/off");
   const auto has_moved = [&] {
     const auto* current = find_active_node(settings);
     return current != nullptr && current != node;
   };
-  if (exit_code == exit_ok && steps_down && !await(handover_timeout, has_moved))
+  if (exit_code == exit_ok && enabled && !await(handover_timeout, has_moved))
     return understudy::report_failure(
         name + " is in maintenance, but no other node reports itself as active; run guard status");
   return exit_code;

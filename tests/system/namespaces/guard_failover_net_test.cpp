@@ -172,6 +172,8 @@ TEST_F(GuardFailover, StatusSaysWhyNoNodeCouldTakeOver) {
                            "maintenance"))
       << output_;
   EXPECT_THAT(output_, testing::ContainsRegex("b +ineligible +1 +a +the node is in maintenance"));
+  for (int attempt = 0; attempt < 2; ++attempt)
+    EXPECT_EQ(guard("a", {"maintenance", "--node", "a", "on"}), 1) << "no node is active";
 }
 
 TEST_F(GuardFailover, StatusNamesASplitBrain) {

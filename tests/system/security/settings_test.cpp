@@ -101,7 +101,10 @@ TEST_F(SharedSettings, ReachAFounderAJoinedNodeAndAChildProcessThatWereDown) {
                 AllOf(HasSubstr("-> 1000000" + number + "  (needs a restart)"), HasSubstr(warning),
                       Not(HasSubstr("warning: b"))));
     cluster.users("add user" + number + " --role read");
-    cluster.users(round == 1 ? "remove reader" : "remove user" + std::to_string(round - 1));
+    const auto removed = cluster.operate(
+        round == 1 ? "users remove reader" : "users remove user" + std::to_string(round - 1));
+    EXPECT_EQ(removed.code, 1);
+    EXPECT_THAT(removed.output, HasSubstr("committed, but not confirmed by " + down));
     cluster.start(down);
     ASSERT_TRUE(prints("nodes list --json", R"("moves":[])"));
     ASSERT_TRUE(eventually(
@@ -223,7 +226,7 @@ TEST_F(SharedSettings, AreRepairedOfflineWithoutCredentialsOrAMajority) {
   EXPECT_EQ(view_of("a").rebuild_after_ms, 77'000u);
 
   // A file that returns, as from a backup of the machine, undoes nothing.
-  cluster.users("remove rescue");
+  EXPECT_THAT(cluster.operate("users remove rescue").output, HasSubstr("not confirmed by c"));
   stop("a");
   std::filesystem::copy(path("repair"), path("a/repair"),
                         std::filesystem::copy_options::overwrite_existing);

@@ -201,7 +201,9 @@ text_store cluster_store(const discovered_cluster& found, store_options options)
     if (!options.is_users) request.query.emplace("new_tables", "true");
     if (options.is_forced) request.query.emplace("force", "true");
     const auto called = call(request, reply);
-    warn_of_nodes_behind(read_names(reply.asReader().getBehind()));
+    const auto behind = read_names(reply.asReader().getBehind());
+    if (called && options.withdraws_rights) return require_confirmation(behind);
+    warn_of_nodes_behind(behind);
     return called;
   };
   return {load, save};

@@ -14,6 +14,8 @@ struct store_options {
   bool is_users = false;     ///< Selects the users instead of the settings.
   bool is_forced = false;    ///< See revise_users().
   bool only_checks = false;  ///< Makes text_store::save() check the settings, and store nothing.
+  /// Makes text_store::save() fail unless all nodes have confirmed the change.
+  bool withdraws_rights = false;
 };
 
 /// Returns the store of a running cluster. After a change,

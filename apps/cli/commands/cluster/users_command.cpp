@@ -114,7 +114,9 @@ class users_command final : public cli_command {
 
   int run() override {
     if (!options_.file.empty()) return run_users_command(options_);
-    const store_options users{.is_users = true, .is_forced = options_.force};
+    const bool only_grants = options_.action == "add" || options_.action == "rotate";
+    const store_options users{
+        .is_users = true, .is_forced = options_.force, .withdraws_rights = !only_grants};
     if (!data_.empty()) {
       const auto store = offline_store(context().application, data_, users);
       if (!store) return report_failure(store.error().text);

@@ -51,6 +51,7 @@ struct ClusterView {
   fileHash @14 :UInt64;
   deletedServices @15 :List(DeletedService);
   hold @16 :Hold;
+  isUpgraded @17 :Bool;
 
   struct Hold {
     version @0 :UInt64;
@@ -176,6 +177,7 @@ struct NodeRoom {
   replicas @4 :List(Replica);
   mayHaveClients @5 :Bool;
   unusedServices @6 :List(UnusedService);  # Null if the node is too old to delete a service.
+  isUpgraded @7 :Bool;
 
   struct UnusedService {
     name @0 :Text;

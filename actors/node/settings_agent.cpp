@@ -12,10 +12,10 @@
 
 #include "actors/node/settings_agent.hpp"
 
-#include "actors/admin/dashboard/cluster_json.hpp"
-#include "actors/admin/dashboard/dashboard_actor.hpp"
+#include "actors/admin/status/admin_actor.hpp"
 #include "actors/cluster/metadata/settings_rules.hpp"
 #include "actors/node/start_progress.hpp"
+#include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -450,13 +450,8 @@ class settings_agent final : public node_actor {
     const auto view = node().view();
     const bool has_values =
         assessed_version_ == view->version && stored_settings_ != view->settings.text;
-    if (!has_values || !has_started() || settings().runs_unstored_file()) return;
-
-    const auto on_reports = [this, self = handle(), view](const auto& cluster) {
-      if (nodes_not_upgraded(*cluster).empty())
-        post(self, task{[this, view] { store_references(*view); }});
-    };
-    post(node().registry->find(dashboard_key()), cluster_query{on_reports});
+    if (has_values && view->is_upgraded && has_started() && !settings().runs_unstored_file())
+      store_references(*view);
   }
 
   /// After a failure, the next tick sends the command again.

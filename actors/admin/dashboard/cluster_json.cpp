@@ -455,19 +455,6 @@ std::vector<finding> cluster_findings(const cluster_snapshot& snapshot) {
   return cluster_renderer{snapshot, document_form::for_reader}.findings();
 }
 
-std::vector<std::string> nodes_not_upgraded(const cluster_snapshot& snapshot) {
-  const auto is_upgraded = [&snapshot](const std::string& name) {
-    const auto* known = snapshot.record.find(name);
-    if (known == nullptr) return false;
-    opened_frame report{known->report};
-    return report.body<message::NodeReport>().getStatus().getVersion() != "0.1.0";
-  };
-  std::vector<std::string> names;
-  for (const auto& each : snapshot.view->nodes)
-    if (!is_upgraded(each.name)) names.push_back(each.name);
-  return names;
-}
-
 stop_advice advise_stop(const cluster_snapshot& snapshot) {
   return cluster_renderer{snapshot, document_form::for_reader}.advice();
 }

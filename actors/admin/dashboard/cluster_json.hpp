@@ -29,9 +29,6 @@ std::string node_list_json(const cluster_snapshot& snapshot);
 /// Returns only the `findings` of the document.
 std::vector<finding> cluster_findings(const cluster_snapshot& snapshot);
 
-/// Returns the nodes that may run release 0.1.0, because their last report says so or is missing.
-std::vector<std::string> nodes_not_upgraded(const cluster_snapshot& snapshot);
-
 /// Applies advise_stop() to the node that has collected `snapshot`.
 stop_advice advise_stop(const cluster_snapshot& snapshot);
 

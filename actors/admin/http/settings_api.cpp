@@ -1,20 +1,12 @@
 #include "actors/admin/http/settings_api.hpp"
 
-#include "actors/admin/dashboard/cluster_json.hpp"
-#include "actors/admin/dashboard/dashboard_actor.hpp"
 #include "actors/admin/http/nodes_api.hpp"
+#include "actors/cluster/metadata/settings_rules.hpp"
 #include "actors/service_api/responses.hpp"
-#include "runtime/caf/post.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/json/json.hpp"
-#include "runtime/node/settings/access_rules.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/shared_changes.hpp"
-
-#include <fmt/format.h>
-#include <fmt/ranges.h>
-
-#include <algorithm>
 
 #include "actors/admin/http/api.capnp.h"
 
@@ -70,42 +62,11 @@ std::optional<versioned_text> replaced_text(const routed_request& call,
   return current;
 }
 
-bool has_monitor(const std::string& users) {
-  const auto table = user_table::parse(users, "the users");
-  const auto is_monitor = [](const auto& each) { return each.second.role == user_role::monitor; };
-  return table && std::ranges::any_of((*table).users(), is_monitor);
-}
-
-/// Returns what the settings `next` newly have that a node of 0.1.0 would misread, or null.
-const char* new_feature_of(const std::string& stored, const std::string& next) {
-  const auto names_monitor = [](const std::string& text) {
-    return access_rules_of(text).anonymous == user_role::monitor;
-  };
-  if (names_monitor(next) && !names_monitor(stored)) return "the role monitor";
-  const bool has_variables = has_references(next) && next.find("${") != next.npos;
-  return has_variables && !has_references(stored) ? "a variable in the program's tables" : nullptr;
-}
-
-/// Commits the text that `fill` writes, but a `new_feature`, unless that is null, only once all
-/// nodes can read it. The response waits for the nodes, because each enforces the rights of its own
-/// view.
-void commit_text(const routed_request& call, const char* new_feature,
-                 const std::function<void(message::ClusterCommand::Builder)>& fill) {
-  if (new_feature == nullptr) return respond_with_command(call, fill, /*awaits_nodes=*/true);
-
-  call.reply.set_fallback(call.node->timing.command_timeout() + event_loop_grace,
-                          unknown_response("the node does not respond; repeat the command"));
-  const auto on_reports = [call, new_feature, fill](const auto& snapshot) {
-    call.reply.run_on_worker([call, new_feature, fill, snapshot] {
-      const auto outdated = nodes_not_upgraded(*snapshot);
-      if (outdated.empty()) return respond_with_command(call, fill, /*awaits_nodes=*/true);
-      call.reply.send(conflict_response(
-          fmt::format("{} needs release 0.2.0 on all nodes; first upgrade or start {}", new_feature,
-                      fmt::join(outdated, ", "))));
-    });
-  };
-  post(call.node->registry->find(dashboard_key()),
-       cluster_query{on_reports, /*needs_new_collection=*/true});
+/// Commits the change that `fill` writes. The response waits for the nodes, because each enforces
+/// the rights of its own view.
+void commit_change(const routed_request& call,
+                   const std::function<void(message::ClusterCommand::Builder)>& fill) {
+  respond_with_command(call, fill, /*awaits_nodes=*/true);
 }
 
 }  // namespace
@@ -134,11 +95,12 @@ void replace_users(const routed_request& call) {
                     call.reply);
   if (!text) return call.reply.send(conflict_response(text.error()));
 
-  const bool adds_monitor = has_monitor(*text) && !has_monitor(current->text);
-  commit_text(call, adds_monitor ? "the role monitor" : nullptr,
-              [next = versioned_text{*text, current->version}](auto command) {
-                write_text(next, command.initUpdateShared().initUsers());
-              });
+  // The controller applies the same rules, but may still run an older release.
+  const versioned_text next{*text, current->version};
+  if (const auto valid = metadata::check_shared(*call.node->view(), {}, next); !valid)
+    return call.reply.send(conflict_response(valid.error()));
+  commit_change(call,
+                [next](auto command) { write_text(next, command.initUpdateShared().initUsers()); });
 }
 
 void replace_settings(const routed_request& call, bool only_checks) {
@@ -156,14 +118,12 @@ void replace_settings(const routed_request& call, bool only_checks) {
   if (!valid) return call.reply.send(conflict_response(valid.error()));
   if (only_checks) return call.reply.send({200, "{}"});
 
-  commit_text(
-      call, new_feature_of(call.node->view()->settings.text, next.text),
-      [next](auto command) { write_text(next, command.initUpdateShared().initSettings()); });
+  commit_change(
+      call, [next](auto command) { write_text(next, command.initUpdateShared().initSettings()); });
 }
 
 void delete_service(const routed_request& call) {
-  const auto fill = [&](auto command) { command.setDeleteService(call.names[0]); };
-  respond_with_command(call, fill, /*awaits_nodes=*/true);
+  commit_change(call, [&](auto command) { command.setDeleteService(call.names[0]); });
 }
 
 }  // namespace understudy

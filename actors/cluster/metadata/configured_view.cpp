@@ -35,6 +35,7 @@ cluster_view configured_view(cluster_view base, const cluster_config& config) {
   base.users = {origin_of(config).file_users};
   base.rebuild_after_ms = static_cast<std::uint32_t>(config.moves.rebuild_after.count());
   base.is_provisional = true;
+  base.is_upgraded = true;
   base.file_hash = hash_settings(origin_of(config).shared_settings);
 
   // The first view assumes that all nodes have the same file.

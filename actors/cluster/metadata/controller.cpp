@@ -18,6 +18,7 @@
 #include "actors/cluster/metadata/placement/move_watchdog.hpp"
 #include "actors/cluster/metadata/placement/room_rules.hpp"
 #include "actors/cluster/metadata/service_rules.hpp"
+#include "actors/cluster/metadata/settings_rules.hpp"
 #include "runtime/config_file/failure_domains.hpp"
 #include "runtime/core/timer.hpp"
 #include "runtime/node/cluster/node_status.hpp"
@@ -252,6 +253,7 @@ class controller final : public node_actor {
     // The rules stamp what they change with the view's version, so the version advances first.
     auto next = *state_;
     ++next.view.version;
+    record_upgrades(next.view, room_);
     applied_ = std::exchange(waiting_, {});
     for (auto& each : applied_) apply(each, next);
 

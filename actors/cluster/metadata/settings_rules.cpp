@@ -3,6 +3,7 @@
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
+#include "runtime/node/settings/access_rules.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 
 #include <fmt/format.h>
@@ -28,6 +29,20 @@ result<bool> compare_and_set(versioned_text& current, const versioned_text& next
     return failure{errc::conflict, std::string{concurrent_change_text}};
   current = {next.text, view_version};
   return true;
+}
+
+/// Returns the refusal of a `feature` that a node of release 0.1.0 would misread.
+failure needs_upgrade(const std::string& feature) {
+  return {errc::invalid_config,
+          feature + " needs release 0.2.0 on all nodes; first upgrade and start all of them"};
+}
+
+/// Returns true if a user or the anonymous clients have the role `monitor`.
+bool uses_monitor_role(const cluster_view& view) {
+  if (access_rules_of(view.settings.text).anonymous == user_role::monitor) return true;
+  const auto table = user_table::parse(view.users.text, "the users");
+  const auto is_monitor = [](const auto& each) { return each.second.role == user_role::monitor; };
+  return table && std::ranges::any_of((*table).users(), is_monitor);
 }
 
 status update_users(cluster_view& view, const versioned_text& next) {
@@ -196,6 +211,8 @@ status check_change(cluster_view view, const file_change& change) {
 
 status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader command,
                      const command_context& context) {
+  const bool allows_monitor = view.is_upgraded || uses_monitor_role(view);
+
   // The users come first, because the new settings may require an operator among them.
   auto updated = update_users(view, read_text(command.getUsers()));
   const bool is_file = command.getFileHash() != 0;
@@ -204,6 +221,7 @@ status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader
         update_settings(view, read_text(command.getSettings()), is_file, context.slowest_vote);
   if (updated) updated = add_groups(view, command.getPlacements());
   if (!updated) return updated.error();
+  if (!allows_monitor && uses_monitor_role(view)) return needs_upgrade("the role monitor");
   if (const auto allowed = check_groups_allow_witnesses(view); !allowed) return allowed;
 
   // Record whose file this is. A command without a text changes only the sender's own hash.
@@ -215,8 +233,28 @@ status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader
   return done{};
 }
 
+void record_upgrades(cluster_view& view, const cluster_room& room) {
+  if (!room.nodes) return;
+  bool has_all_reports = true;
+  for (const auto& each : view.nodes) {
+    const auto report = room.nodes->find(each.id);
+    if (report == room.nodes->end()) {
+      has_all_reports = false;
+    } else if (!report->second.is_upgraded) {
+      view.is_upgraded = false;
+      return;
+    }
+  }
+  if (has_all_reports) view.is_upgraded = true;
+}
+
 status check_shared(cluster_view view, const versioned_text& settings,
                     const versioned_text& users) {
+  // A node's own file is exempt, because its refusal would stop the rollout of the upgrade.
+  const bool has_variables =
+      has_references(settings.text) && settings.text.find("${") != std::string::npos;
+  if (has_variables && !has_references(view.settings.text) && !view.is_upgraded)
+    return needs_upgrade("a variable in the program's tables");
   return check_change(std::move(view), {settings, users});
 }
 

@@ -16,7 +16,10 @@ namespace understudy::metadata {
 status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader command,
                      const command_context& context = {});
 
-/// Returns the reason for which update_shared() would refuse these texts, if any.
+/// Sets cluster_view::is_upgraded by the nodes' reports. A silent node changes nothing.
+void record_upgrades(cluster_view& view, const cluster_room& room);
+
+/// Returns the reason for which an operator may not commit these texts, if any.
 status check_shared(cluster_view view, const versioned_text& settings, const versioned_text& users);
 
 /// The command with which a node commits its file. Both texts carry the version that they replace.

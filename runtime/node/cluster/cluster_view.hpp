@@ -263,6 +263,9 @@ struct cluster_view {
   /// By name: the version of the view that has last deleted the service (service_files.hpp).
   std::map<std::string, std::uint64_t> deleted_services = {};
   work_hold hold = {};
+  /// True if no node was last seen with release 0.1.0. A controller of that release drops the
+  /// field, so a rollback resets it.
+  bool is_upgraded = false;
 
   /// Returns the node with the id `node`, or null if the view has no such node.
   const peer* find(node_id node) const;

@@ -8,6 +8,7 @@ void write_room(const node_room& room, message::NodeRoom::Builder to) {
   to.setDiskAvailable(room.disk.space.available);
   to.setDiskLogReserve(static_cast<std::uint64_t>(room.disk.log_reserve));
   to.setMayHaveClients(room.may_have_clients);
+  to.setIsUpgraded(room.is_upgraded);
   auto list = to.initReplicas(static_cast<unsigned>(room.replicas.size()));
   for (unsigned i = 0; const auto& [key, size] : room.replicas) {
     auto entry = list[i++];
@@ -39,6 +40,7 @@ node_room read_room(message::NodeRoom::Reader from) {
                    std::min(from.getDiskAvailable(), disk_bytes_max)},
                   size_of(from.getDiskLogReserve())}};
   room.may_have_clients = from.getMayHaveClients();
+  room.is_upgraded = from.getIsUpgraded();
 
   // The message omits the largest replica, which follows from the list.
   for (const auto each : from.getReplicas()) {

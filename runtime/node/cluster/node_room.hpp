@@ -62,6 +62,7 @@ struct node_room {
   bool may_have_clients = false;  ///< True delays the node's removal; see node_departure.
   /// By name. nullopt if the node is too old to delete a service.
   std::optional<std::map<std::string, unused_service>> unused_services = {};
+  bool is_upgraded = true;  ///< False if the node runs release 0.1.0.
 };
 
 void write_room(const node_room& room, message::NodeRoom::Builder to);

@@ -102,7 +102,8 @@ cluster_view read_view(message::ClusterView::Reader from) {
                     .are_moves_paused = from.getAreMovesPaused(),
                     .schemas = shared_bytes{view_string(from.getSchemas())},
                     .file_hash = from.getFileHash(),
-                    .hold = read_hold(from.getHold())};
+                    .hold = read_hold(from.getHold()),
+                    .is_upgraded = from.getIsUpgraded()};
   for (const auto each : from.getRevokedNames())
     view.revoked_names[each.getName()] = each.getUntilMillis();
   for (const auto each : from.getDeletedServices())
@@ -287,6 +288,7 @@ std::string encode_view(const cluster_view& view) {
   to.setSchemas(view_data(view.schemas.get()));
   to.setFileHash(view.file_hash);
   if (view.hold != work_hold{}) write_hold(view.hold, to.initHold());
+  to.setIsUpgraded(view.is_upgraded);
   auto deleted = to.initDeletedServices(list_size(view.deleted_services));
   for (unsigned position = 0; const auto& [name, version] : view.deleted_services) {
     auto entry = deleted[position++];

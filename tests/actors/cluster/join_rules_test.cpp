@@ -3,6 +3,7 @@
 #include "actors/cluster/metadata/configured_view.hpp"
 #include "actors/cluster/metadata/join_rules.hpp"
 #include "actors/cluster/metadata/node_rules.hpp"
+#include "actors/cluster/metadata/settings_rules.hpp"
 #include "messages/text.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
@@ -208,6 +209,29 @@ struct SettingsRules : JoinRules {
     });
   }
 };
+
+TEST_F(SettingsRules, AllowTheRoleMonitorOnlyWhileNoNodeIsKnownToBeOld) {
+  const versioned_text users{users_text({"ann"}) + "[user.prom]\nrole = 'monitor'\n", 0};
+  const auto last = state.view.nodes.back().id;
+  cluster_room room;
+  room.nodes.emplace();
+  const auto is_allowed = [&] {
+    record_upgrades(state.view, room);
+    return static_cast<bool>(check_shared(state.view, {}, users));
+  };
+  for (const auto& each : state.view.nodes) (*room.nodes)[each.id].is_upgraded = each.id != last;
+  EXPECT_FALSE(is_allowed());
+  EXPECT_THAT(update({}, users), HasSubstr("needs release 0.2.0 on all nodes"));
+  state.view.users = {};
+  room.nodes->erase(last);
+  EXPECT_FALSE(is_allowed()) << "the old node has stopped";
+  (*room.nodes)[last].is_upgraded = true;
+  EXPECT_TRUE(is_allowed());
+  room.nodes->erase(last);
+  EXPECT_TRUE(is_allowed()) << "the upgraded node has stopped";
+  (*room.nodes)[last].is_upgraded = false;
+  EXPECT_FALSE(is_allowed()) << "the node was rolled back";
+}
 
 TEST_F(SettingsRules, IgnoreARepeatedChange) {
   const versioned_text add_bob{users_text({"ann", "bob"}), 0};

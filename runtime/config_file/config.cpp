@@ -25,6 +25,7 @@
 #include "runtime/config_file/setting_table.hpp"
 #include "runtime/config_file/setting_values.hpp"
 #include "runtime/config_file/shared_settings.hpp"
+#include "runtime/core/config/file_paths.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/toml_file.hpp"
 
@@ -592,8 +593,18 @@ result<cluster_config> load_config(const std::string& file, const config_schema&
 
 result<cluster_config> load_config(const std::string& file, const config_schema& schema,
                                    const local_nodes& local, file_purpose purpose) {
-  return load_toml(
-      file, [&](const toml_reader& from) { return read_file(from, file, schema, local, purpose); });
+  return load_toml(file, [&](const toml_reader& from) {
+    auto config = read_file(from, file, schema, local, purpose);
+    // Data beside the file goes missing only together with the file. An empty directory elsewhere
+    // may be a volume that is not mounted, and must not become a new cluster by default.
+    const auto has_data_elsewhere = [&](const node_config& node) {
+      return local.contains(node.name) && !is_beside_file(file, node.data);
+    };
+    if (!from.table("cluster")->has("auto_init") &&
+        std::ranges::any_of(config.nodes, has_data_elsewhere))
+      config.auto_init = false;
+    return config;
+  });
 }
 
 }  // namespace understudy

@@ -43,6 +43,16 @@ std::string path_from_file(const std::string& file, const std::string& path) {
   return (directory_of_file(resolve_path(file)) / path).string();
 }
 
+bool is_beside_file(const std::string& file, const std::string& path) {
+  if (is_descriptor(file)) return true;
+  const auto real = [](const std::string& place) {
+    std::error_code ignored;
+    return std::filesystem::weakly_canonical(std::filesystem::absolute(place, ignored), ignored);
+  };
+  const auto relative = real(path).lexically_relative(real(path_from_file(file, ".")));
+  return !relative.empty() && *relative.begin() != "..";
+}
+
 std::string find_shell_syntax(const std::string& path) {
   std::filesystem::path prefix;
   for (const auto& part : std::filesystem::path{path}) {

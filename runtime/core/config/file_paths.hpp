@@ -12,6 +12,9 @@ namespace understudy {
 /// pipe, uses the working directory.
 std::string path_from_file(const std::string& file, const std::string& path);
 
+/// Returns true if `path` lies below the directory of `file`, or if `file` has no directory.
+bool is_beside_file(const std::string& file, const std::string& path);
+
 /// Returns the first part of `path` that only a shell would expand, such as "~" or "$HOME", or an
 /// empty string. A part that exists under that very name does not count.
 std::string find_shell_syntax(const std::string& path);

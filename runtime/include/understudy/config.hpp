@@ -213,7 +213,8 @@ struct cluster_config {
   /// Empty if the key is not set.
   std::string anonymous = {};
   /// True if the nodes create the cluster without the command `init`, once all of them run with
-  /// empty directories. In a file, the default is true only if all addresses are loopback.
+  /// empty directories. In a file, the default is true only if all addresses are loopback, and
+  /// the data lies below the directory of the file.
   bool auto_init = true;
   /// The heartbeat intervals and timeouts: the defaults that `profile` selects, overridden by the
   /// `[timing]` table.

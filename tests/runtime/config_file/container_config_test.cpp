@@ -101,6 +101,19 @@ TEST_F(ContainerConfig, LinkToTheFileMeansTheSamePaths) {
   EXPECT_EQ(data_through(root / "pod/kv.toml"), root / "pod/data");
 }
 
+TEST_F(ContainerConfig, DataThatMayBeAMissingVolumeCreatesNoClusterByDefault) {
+  const auto creates_cluster = [this](const std::string& data, const std::string& keys = "") {
+    const auto node = "[[node]]\nname = 'a'\naddress = '127.0.0.1:1'\ndata = '" + data + "'";
+    return load(keys + node)->auto_init;
+  };
+  EXPECT_TRUE(creates_cluster("data/a"));
+  EXPECT_TRUE(creates_cluster(directory / "a"));
+  EXPECT_FALSE(creates_cluster("/mnt/volume/a"));
+  EXPECT_TRUE(creates_cluster("/mnt/volume/a", "auto_init = true\n"));
+  std::filesystem::create_directory_symlink("..", directory / "volume");
+  EXPECT_FALSE(creates_cluster("volume/a"));
+}
+
 TEST_F(ContainerConfig, PathForAShellIsRefusedUnlessItExists) {
   for (const std::string part : {"~", "~ann", "$HOME", "$(pwd)", "`pwd`", "disk*"}) {
     const auto text = insecure + pod_table("a", "data = '" + part + "/a'");

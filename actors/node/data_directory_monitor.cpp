@@ -60,8 +60,10 @@ class data_directory_monitor final : public node_actor {
           return find_last_copies(*disk, list_possible_replicas(*disk));
         },
         [this](const last_copies& found) { report(found); });
-    return serve({}, {[this](const membership_ended& ended) { stop_node(ended.what); },
-                      [this](const last_copy_found& found) { on_last_copy_found(found); }});
+    return serve({},
+                 {[this](const membership_ended& ended) { stop_node(ended.what); },
+                  [this](const key_check_failed& check) { quit(permanent_failure(check.reason)); },
+                  [this](const last_copy_found& found) { on_last_copy_found(found); }});
   }
 
  private:

@@ -460,9 +460,9 @@ bool is_plain_path(std::string_view path) {
 /// plan that all nodes of the program have in common.
 caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
                              const starting_node_ptr& node) {
-  if (const auto placed = validate_partitioning(shared.application, *shared.config, node->ports);
-      !placed)
-    throw config_error{placed.error().text};
+  auto key_checks = validate_partitioning(shared.application, *shared.config, node->ports);
+  if (!key_checks) throw config_error{key_checks.error().text};
+  node->key_checks = std::move(*key_checks);
 
   // Load what the actors need from the disk. The view shows whether this version may start.
   const auto complete = with_all_groups(*shared.config, shared.application, *node);

@@ -58,6 +58,18 @@ bool is_misplaced(const service& owner, std::string_view stored_key, partition_i
   }
 }
 
+/// Requires that `stored_key` is_misplaced().
+std::string describe_misplaced(const service& owner, std::string_view stored_key,
+                               partition_id partition, const std::string& build) {
+  const auto key = *deciding_key(owner, stored_key);
+  return fmt::format(
+      "partition {} of service {} stores {}, but this program would look for it in partition {}: "
+      "keep partition_by() unchanged for the stored keys, or give up all such records with "
+      "--accept-schema-change {}",
+      partition.index, owner.name(), owner.kinds().display_key(key),
+      owner.owning_partition(key, partition.count), build);
+}
+
 /// What the check of one service has found.
 struct placement_check {
   std::string problem = {};  ///< Describes a misplaced record. Empty if there is none.
@@ -67,7 +79,8 @@ struct placement_check {
 };
 
 placement_check check_placement(const service& owner, const cluster_config& config,
-                                const service_config& settings, const ports& node_ports) {
+                                const service_config& settings, const ports& node_ports,
+                                const std::string& build) {
   // The node serves nothing yet, so the name serves only the log of a crash.
   crash_recorder no_recorder;
   const running_work work{intern_handler_label("partition_by of " + owner.name())};
@@ -82,12 +95,7 @@ placement_check check_placement(const service& owner, const cluster_config& conf
           return is_misplaced(owner, key, partition);
         });
     if (!found) check.has_read_all = false;
-    if (!found || !*found) continue;
-    const auto key = *deciding_key(owner, **found);
-    check.problem = fmt::format(
-        "partition {} of service {} stores {}, but this program would look for it in partition {}",
-        i, owner.name(), owner.kinds().display_key(key),
-        owner.owning_partition(key, partition.count));
+    if (found && *found) check.problem = describe_misplaced(owner, **found, partition, build);
   }
   return check;
 }
@@ -99,14 +107,15 @@ bool accepts_loss(const cluster_config& config, const std::string& id) {
 
 }  // namespace
 
-status validate_partitioning(const app& application, const cluster_config& config,
-                             const ports& node_ports) {
+result<key_checks> validate_partitioning(const app& application, const cluster_config& config,
+                                         const ports& node_ports) {
   auto& storage = *node_ports.disk;
   const auto stored = read_whole_file(storage, checked_file_path(), checked_file_bytes_max);
   const auto before = stored ? *stored : std::string{};
   const auto build = build_id_of(application, config);
 
   std::string checked;
+  key_checks remaining;
   for (const auto& each : application.services) {
     const auto* settings = config.find_service(each.name());
     if (settings == nullptr || settings->partitions == 1) continue;
@@ -114,21 +123,24 @@ status validate_partitioning(const app& application, const cluster_config& confi
     const bool has_function = detail::service_access::partition_key(each) != nullptr;
     const auto line = fmt::format("{} {}\n", each.name(), has_function ? build : "any");
     const bool has_passed = ("\n" + before).find("\n" + line) != std::string::npos;
-    const auto check =
-        has_passed ? placement_check{} : check_placement(each, config, *settings, node_ports);
-    if (!check.problem.empty() && !accepts_loss(config, build))
-      return failure{
-          errc::invalid_config,
-          fmt::format("{}: keep partition_by() unchanged for the stored keys, or give up "
-                      "all such records with --accept-schema-change {}",
-                      check.problem, build)};
-    if (has_passed || (check.has_read_all && check.has_seen_keys)) checked += line;
+    const auto check = has_passed ? placement_check{}
+                                  : check_placement(each, config, *settings, node_ports, build);
+    const bool is_accepted = accepts_loss(config, build);
+    if (!check.problem.empty() && !is_accepted) return failure{errc::invalid_config, check.problem};
+    if (has_passed || (check.has_read_all && check.has_seen_keys)) {
+      checked += line;
+    } else if (!is_accepted) {
+      remaining[each.name()] = [each, build](partition_id partition, std::string_view key) {
+        return is_misplaced(each, key, partition) ? describe_misplaced(each, key, partition, build)
+                                                  : std::string{};
+      };
+    }
   }
 
   // A node that cannot write must still start. It then repeats the check at its next start.
   if (checked != before && make_log_directory(storage, cluster_id_directory))
     (void)replace_file(storage, checked_file_path(), checked);
-  return done{};
+  return remaining;
 }
 
 }  // namespace understudy

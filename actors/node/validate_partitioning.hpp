@@ -8,6 +8,7 @@
 
 #include <understudy/app.hpp>
 
+#include "runtime/node/key_checks.hpp"
 #include "runtime/ports/ports.hpp"
 
 namespace understudy {
@@ -15,7 +16,8 @@ namespace understudy {
 /// Fails if a replica stores a record or an entity that `application` would look for in another
 /// partition. Leaves files that cannot be read to their replica, and tries them again at the next
 /// start. Blocks. Requires that validate_data_directory() has succeeded, and that no actor runs.
-status validate_partitioning(const app& application, const cluster_config& config,
-                             const ports& node_ports);
+/// @returns the checks for the services whose keys the disk has not shown.
+result<key_checks> validate_partitioning(const app& application, const cluster_config& config,
+                                         const ports& node_ports);
 
 }  // namespace understudy

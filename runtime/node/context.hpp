@@ -11,6 +11,7 @@
 #include "runtime/caf/systems.hpp"
 #include "runtime/core/config/timing.hpp"
 #include "runtime/node/actor_registry.hpp"
+#include "runtime/node/key_checks.hpp"
 #include "runtime/node/cluster/address_table.hpp"
 #include "runtime/node/cluster/cluster_identity.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
@@ -128,6 +129,7 @@ struct node_context final : node_info {
   std::shared_ptr<memory_limit> memory;    ///< The node's memory use and limit.
   std::shared_ptr<disk_limit> disk_space;  ///< The node's disk space and reserve.
   std::shared_ptr<crash_ledger> crashes;   ///< The work that has crashed any node.
+  understudy::key_checks key_checks;
   /// Records the node's requests and events for the metrics and the dashboard.
   std::shared_ptr<understudy::telemetry> telemetry;
   /// The program's entities, effects, plain actors and tracer on this node.

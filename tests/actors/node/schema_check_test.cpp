@@ -523,6 +523,31 @@ TEST_P(ChangedPartitioning, IsRefusedForATimerUnlessTheOperatorAcceptsTheLoss) {
   EXPECT_EQ(refusal_of(true), "");
 }
 
+TEST(ChangedPartitioningOnAnEmptyDisk, EndsTheNodeBeforeItLeads) {
+  const us::cluster_options options{.nodes = 3, .seed = us::test_seed(), .partitions = 2};
+  us::simulated_cluster cluster{options, basket_app(false)};
+  cluster.allow_failure("partition_by()");
+  ASSERT_TRUE(cluster.wait_for_leader());
+  const auto partition = 1 - us::partition_of("cart", 2);
+  std::string key = "cart/";
+  while (us::partition_of(key, 2) != partition) key += 'x';
+  const auto fill = [](auto out) { out.setAmount(1); };
+  auto call = cluster.client_at("a").call<Pay<OldOptions>>(us::ref<basket>{key}, fill);
+  ASSERT_TRUE(call.wait().done());
+  cluster.advance(1s);
+
+  auto& node = cluster.node("c");
+  node.set_next_program(us::make_program(basket_app(true), us::simulated_config("shop", options)));
+  node.upgrade();
+  node.restart_empty();
+  for (int attempt = 0; attempt < 30 && node.running(); ++attempt) {
+    cluster.advance(500ms);
+    cluster.request_leadership_transfer("c", partition);
+  }
+  ASSERT_FALSE(node.running());
+  EXPECT_THAT(node.exit_message(), HasSubstr("stores basket[" + key + "]"));
+}
+
 INSTANTIATE_TEST_SUITE_P(, ChangedPartitioning,
                          testing::Values(us::replication_pattern::leader_follower,
                                          us::replication_pattern::leader_leader,

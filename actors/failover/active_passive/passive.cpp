@@ -194,7 +194,7 @@ class passive_actor final : public role_base {
 
   /// Returns true if this node must not campaign now, whatever its deadline.
   bool is_blocked() {
-    if (!current_active().is_none()) return true;
+    if (!current_active().is_none() || takeover().safety_obstacle()) return true;
 
     // Wait for the result of a running conflict probe, unless a peer has released the addresses
     // since the probe began. They were in the group's hands then, as in a handover.

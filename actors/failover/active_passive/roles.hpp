@@ -101,6 +101,7 @@ enum class obstacle_kind : unsigned char {
   fence,         ///< The last attempt to fence a peer has failed.
   address,       ///< The last attempt to add the addresses has failed.
   majority,      ///< Too few granters could grant the lease.
+  safety,        ///< The file of a peer has another `safety`.
   workload,      ///< The node is active, but its workload does not work yet.
 };
 

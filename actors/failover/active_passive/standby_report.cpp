@@ -24,6 +24,7 @@ std::string_view cause_label(obstacle_kind kind) {
     case obstacle_kind::address: return "address";
     case obstacle_kind::workload: return "backoff";
     case obstacle_kind::majority: return "majority";
+    case obstacle_kind::safety: return "safety";
     default: return {};
   }
 }
@@ -155,7 +156,7 @@ void standby_report::update_metrics() {
 
   // Every cause has a series, so that one which has ended drops to 0.
   for (const auto* cause : {"starting", "maintenance", "link", "check", "conflict", "address",
-                            "backoff", "unheard_peer", "fence", "majority"})
+                            "backoff", "unheard_peer", "fence", "majority", "safety"})
     registry
         .make_gauge("understudy_vip_standby_blocked",
                     "1 while this cause keeps the node from taking over",

@@ -115,6 +115,19 @@ obstacle takeover_rules::startup_obstacle() const {
               " and take over, run `guard takeover --node " + name_of(self_) + "`"};
 }
 
+obstacle takeover_rules::safety_obstacle() const {
+  if (!group_.is_standalone || now_ < view_.last_overrule.ends_at) return {};
+  for (const auto& [node, peer] : view_.peers) {
+    // A heartbeat without an interval advertises no timing to compare.
+    if (peer.timing.takeover.heartbeat == duration{0} || peer.left_at || peer.stopped_at) continue;
+    const bool uses_lease = peer.timing.lease > duration{0};
+    if (uses_lease != (group_.safety == safety::lease))
+      return {obstacle_kind::safety, "the file of " + name_of(node) + " has another safety",
+              "give all nodes the same file, and restart those that still use another"};
+  }
+  return {};
+}
+
 obstacle takeover_rules::lease_obstacle(node_id failed) const {
   if (group_.safety != safety::lease || !group_.selector_name.empty()) return {};
   // Count the granters that would grant, and collect why the others would not.
@@ -161,6 +174,7 @@ obstacle takeover_rules::standby_obstacle() const {
   if (!selection.selected && elects_by_priority)
     return {obstacle_kind::listening, selection.reason,
             "wait a few seconds; if nothing changes, check the certificates of the nodes"};
+  if (auto found = safety_obstacle()) return found;
   if (auto found = lease_obstacle(view_.current_active(now_, group_.timing.heartbeat_timeout())))
     return found;
 

@@ -62,6 +62,9 @@ class takeover_rules {
   bool has_heard_group(time_point since) const;
   /// Returns why the node may not campaign yet after its start, if there is such a reason.
   obstacle startup_obstacle() const;
+  /// Returns an obstacle while a peer of `guard` may run with another `safety`. A node without a
+  /// lease neither asks for one nor respects one, so a partition would leave both nodes active.
+  obstacle safety_obstacle() const;
   /// Returns why the node could not take over if the active node failed now, if there is a reason.
   obstacle standby_obstacle() const;
   /// Returns true if the node should become active only for lack of another node.

@@ -563,6 +563,19 @@ TEST(GuardFence, BacksOffWhileItFails) {
   EXPECT_TRUE(group.serves("b", 3s));
 }
 
+TEST(GuardTakeover, NodeWithAnotherSafetyStaysPassiveInAPartition) {
+  sim_guard group{with_witness()};
+  ASSERT_TRUE(group.serves("a"));
+  ASSERT_TRUE(group.sim().node("b").stop());
+  group["b"].safety = safety::heartbeat;
+  group.boot("b");
+  group.sim().run_for(2s);
+  EXPECT_THAT(group.status().text(), HasSubstr("has another safety"));
+  group.sim().network().split({"b"}, {"a", "c"});
+  group.sim().run_for(5s);
+  EXPECT_EQ(group.active(), "a");
+}
+
 TEST(GuardTakeover, RollingChangeOfTheHeartbeatFencesNobody) {
   sim_guard group{{.seed = test_seed(), .has_fence = true}};
   ASSERT_TRUE(group.serves("a"));

@@ -134,7 +134,7 @@ sim_guard::sim_guard(sim_guard_options options)
 active_passive::group sim_guard::make_group(const node_ptr& node) {
   active_passive::group result;
   result.name = "vip";
-  result.safety = options_.safety;
+  result.safety = machines_.at(node->name).safety.value_or(options_.safety);
   if (options_.has_fence || options_.safety == active_passive::safety::heartbeat)
     result.timing.startup_listen = listen_time;
   result.timing.heartbeat = machines_.at(node->name).heartbeat;

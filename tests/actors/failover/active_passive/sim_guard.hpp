@@ -64,6 +64,7 @@ class sim_guard {
     std::map<active_passive::hook_kind, conduct> hooks;
     duration hook_time_max = std::chrono::milliseconds{5};
     duration heartbeat = active_passive::group_timing{}.heartbeat;  ///< Read at each start.
+    std::optional<active_passive::safety> safety = {};  ///< Overrides that of the options.
     std::set<active_passive::hook_kind> missing_programs;
     /// True from an activation until the release, the loss of power, or the next start.
     bool may_be_active = false;

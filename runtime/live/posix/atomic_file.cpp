@@ -38,6 +38,14 @@ result<atomic_file> atomic_file::create(const std::string& name, std::optional<m
   if (!resolved) return resolved.error();
   const auto& path = *resolved;
 
+  // A link such as /dev/fd/4 may lead to a deleted file, and its text is then no path.
+  struct stat named {};
+  const bool is_same_file = ::stat(path.c_str(), &named) == 0 && named.st_dev == previous.st_dev &&
+                            named.st_ino == previous.st_ino;
+  if (exists && !is_same_file && path != name)
+    return failure{errc::invalid_input,
+                   "cannot replace " + name + ", because the file behind it has been deleted"};
+
   // A rename is atomic only within one file system, so the temporary file lies next to the target.
   auto temporary = path + ".partial-XXXXXX";
   owned_socket descriptor{::mkostemp(temporary.data(), O_CLOEXEC)};

@@ -4,8 +4,10 @@
 
 #include <gmock/gmock.h>
 
+#include <fcntl.h>
 #include <filesystem>
 #include <fstream>
+#include <unistd.h>
 
 namespace understudy::test {
 namespace {
@@ -145,6 +147,18 @@ TEST_F(BackupCommands, ProtectTheFileAndTheCluster) {
     EXPECT_EQ(
         source_.command("a", "restore --verify-only --from " + (directory / name).string()).code,
         0);
+
+  // The fixture's command line ends with 2>&1.
+  EXPECT_THAT(source_.command("a", "backup --to -").output, HasSubstr("would damage the backup"));
+  const auto own_line = " -c " + source_.config_file() + " 2>&1 ";
+  EXPECT_THAT(source_.command("a", "backup --to -" + own_line + ">>" + file_ + " #").output,
+              HasSubstr("write > in place of >>"));
+  const auto deleted = (directory / "deleted").string();
+  const int descriptor = ::creat(deleted.c_str(), 0600);  // The command inherits it.
+  fs::remove(deleted);
+  EXPECT_THAT(source_.command("a", "backup --to /dev/fd/" + std::to_string(descriptor)).output,
+              HasSubstr("has been deleted"));
+  ::close(descriptor);
 
   EXPECT_THAT(source_.http_post("a", "/api/v1/backup", "{\"step\":\"pin\"}"), HasSubstr(" 400 "));
 

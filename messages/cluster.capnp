@@ -59,6 +59,7 @@ struct ClusterView {
     sinceMillis @2 :Int64;
     isFrozen @3 :Bool;
     epochMin @4 :UInt64;
+    isCopy @5 :Bool;
   }
 
   struct DeletedService {

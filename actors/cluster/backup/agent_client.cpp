@@ -138,8 +138,8 @@ void agent_client::keep_alive() const {
 status agent_client::add_description(const std::string& node, message::BackupReply::Reader reply) {
   write_bytes_max_ = std::min<std::size_t>(reply.getWriteBytesMax(), request_bytes_max);
   if (const auto hold = reply.getHold(); reply.hasHold())
-    holds_[node] = {hold.getProgramWork(), hold.getHasSingletons(), hold.getVersion(),
-                    hold.getWork(),        hold.getSinceMillis(),   hold.getUnusedEpoch()};
+    holds_[node] = {hold.getProgramWork(), hold.getIsCopy(),      hold.getVersion(),
+                    hold.getWork(),        hold.getSinceMillis(), hold.getUnusedEpoch()};
   for (const auto each : reply.getServices()) {
     const std::string name = each.getName();
     const service_layout layout{std::min(each.getPartitions(), partitions_max),

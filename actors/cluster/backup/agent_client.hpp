@@ -40,7 +40,7 @@ struct service_layout {
 /// See message::BackupReply::Hold.
 struct node_hold {
   std::string program_work;
-  bool has_singletons = false;
+  bool is_copy = false;
   std::uint64_t version = 0;
   std::string work;
   std::int64_t since_ms = 0;

@@ -42,8 +42,8 @@ struct BackupRequest {
     adoptSchemas @17;        # Commits a catalog_update, which arrives in parts like a write.
     hold @18;                # This step and the next three change the cluster view's hold.
     release @19;
-    stopSingletons @20;
-    startSingletons @21;
+    freezeWork @20;
+    unfreezeWork @21;
     findSingleton @22;       # Returns the name of a singleton that runs on this node, if any.
     # The following steps apply to each element of `partitions` again.
     extendLimits @23;        # The value of a result is not empty if the step must be repeated.
@@ -71,8 +71,8 @@ struct BackupReply {
 
   struct Hold {
     programWork @0 :Text;    # Names what a restore must hold in the node's program. May be empty.
-    hasSingletons @1 :Bool;
-    version @2 :UInt64;      # This field and the next two are those of work_hold in the node's view.
+    isCopy @1 :Bool;         # This field and the next three are those of the view's work_hold.
+    version @2 :UInt64;
     work @3 :Text;
     sinceMillis @4 :Int64;
     unusedEpoch @5 :UInt64;  # Is above all epochs of the cluster's singletons.

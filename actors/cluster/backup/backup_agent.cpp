@@ -26,6 +26,7 @@
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/entity/work/held_work.hpp"
 #include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
@@ -202,8 +203,8 @@ class backup_agent final : public node_actor {
       case step::ADOPT_SCHEMAS: return adopt_schemas(request, call.respond);
       case step::HOLD:
       case step::RELEASE:
-      case step::STOP_SINGLETONS:
-      case step::START_SINGLETONS: return change_hold(request, call.respond);
+      case step::FREEZE_WORK:
+      case step::UNFREEZE_WORK: return change_hold(request, call.respond);
       case step::FIND_SINGLETON: return find_singleton(node().view(), /*position=*/0, call.respond);
       case step::CLOSE: reserved_.reset(); return call.respond(empty_reply());
       default: return run_in_partitions(request, call.respond);
@@ -295,13 +296,20 @@ class backup_agent final : public node_actor {
   }
 
   void describe_hold(const cluster_view& view, BackupReply::Hold::Builder out) const {
-    const auto singletons = singleton_names();
-    out.setProgramWork(describe_work(*node().entity_host, singletons));
-    out.setHasSingletons(!singletons.empty());
+    out.setProgramWork(entities::describe_work_to_hold(*node().entity_host));
+    out.setIsCopy(view.hold.is_copy);
     out.setVersion(view.hold.version);
     out.setWork(view.hold.work);
     out.setSinceMillis(view.hold.since_ms);
     out.setUnusedEpoch(unused_epoch(view));
+  }
+
+  /// Fails if a restore has not set the hold, which the command of version 0.1.0 does not know.
+  status require_hold() const {
+    const auto work = entities::describe_work_to_hold(*node().entity_host);
+    if (work.empty() || !node().view()->hold.work.empty()) return understudy::done{};
+    return failure{errc::invalid_input, "the restored cluster would not hold " + work +
+                                            "; run `restore` with the program of the nodes"};
   }
 
   /// Has the controller replace the hold, and waits briefly until all nodes have the new view.
@@ -436,6 +444,9 @@ class backup_agent final : public node_actor {
       case step::RESUME: return pause_or_resume(request, partition, on_result);
       case step::EXTEND_LIMITS: return extend_limits(request, partition, on_result);
       case step::WRITE_KEYS: return write_keys(request, partition, on_result);
+      case step::BEGIN:
+        if (const auto held = require_hold(); !held) return on_result(held.error());
+        return run_import_step(request, partition, on_result);
       case step::WRITE:
         // Only the last part of a write reaches the partition.
         if (const auto staged = stage_records(request); !staged) return on_result(staged.error());
@@ -443,7 +454,6 @@ class backup_agent final : public node_actor {
           return on_result(std::string{});
         [[fallthrough]];
       case step::INSPECT:
-      case step::BEGIN:
       case step::SEAL:
       case step::FREEZE:
       case step::UNFREEZE:

@@ -16,8 +16,12 @@ namespace {
 constexpr std::chrono::seconds singleton_wait_max{60};
 constexpr std::chrono::milliseconds singleton_poll_interval{50};
 
-bool has_singletons(const agent_client& agents) {
-  return std::ranges::any_of(agents.holds(), [](auto& each) { return each.second.has_singletons; });
+/// Names what the nodes' programs must hold. During an upgrade, only some may have such work.
+std::string work_of_programs(const agent_client& agents) {
+  std::string work;
+  for (const auto& [node, hold] : agents.holds())
+    if (hold.program_work.size() > work.size()) work = hold.program_work;
+  return work;
 }
 
 /// Commits a change of the hold through the first node that succeeds, and returns its version.
@@ -91,15 +95,19 @@ status require_finished_restore(agent_client& agents) {
   return done{};
 }
 
+partition_set partitions_with_limits(const agent_client& agents) {
+  return agents.partitions([](auto&, auto& layout) { return layout.has_entities; });
+}
+
+/// With several writers, the replica that extends a limit must have it, and the one that runs the
+/// work must have the extension.
+status synchronize_limits(agent_client& agents) {
+  return synchronize_replicas(agents, partitions_with_limits(agents));
+}
+
 /// Extends the time limits of all partitions, each in as many steps as it needs.
 status extend_limits(agent_client& agents, std::int64_t since_ms) {
-  const auto all = agents.partitions([](auto&, auto& layout) { return layout.has_entities; });
-  // With several writers, the replica that extends a limit must have it, and the one that runs the
-  // work must have the extension.
-  const auto synchronize = [&] { return synchronize_replicas(agents, all); };
-  if (auto ready = agents.retry(synchronize); !ready) return ready;
-
-  auto remaining = all;
+  auto remaining = partitions_with_limits(agents);
   const auto run_round = [&] {
     const auto results =
         agents.run_anywhere(step::EXTEND_LIMITS, remaining,
@@ -111,7 +119,7 @@ status extend_limits(agent_client& agents, std::int64_t since_ms) {
   };
   while (!remaining.empty())
     if (auto extended = agents.retry(run_round); !extended) return extended;
-  return agents.retry(synchronize);
+  return done{};
 }
 
 }  // namespace
@@ -135,12 +143,8 @@ node_hold newest_hold(const agent_client& agents) {
 }
 
 status hold_work(agent_client& agents, const manifest& content, bool has_stored_work) {
-  // During an upgrade, only some of the programs may have such work.
-  std::string work;
-  for (const auto& [node, hold] : agents.holds())
-    if (hold.program_work.size() > work.size()) work = hold.program_work;
+  auto work = work_of_programs(agents);
   if (work.empty() && has_stored_work) work = "the timers and effects of the backup";
-  if (work.empty()) return done{};
 
   // The work of a frozen cluster has been held since the freeze.
   auto since_ms = content.held_since_ms;
@@ -155,7 +159,11 @@ status hold_work(agent_client& agents, const manifest& content, bool has_stored_
 result<std::string> resume_work(agent_client& agents) {
   const auto hold = newest_hold(agents);
   if (hold.work.empty()) return hold.work;
-  if (auto extended = extend_limits(agents, hold.since_ms); !extended) return extended.error();
+  const auto synchronize = [&] { return synchronize_limits(agents); };
+  auto extended = agents.retry(synchronize);
+  if (extended) extended = extend_limits(agents, hold.since_ms);
+  if (extended) extended = agents.retry(synchronize);
+  if (!extended) return extended.error();
   if (const auto ended = change_hold(agents, step::RELEASE, [](auto) {}); !ended)
     return ended.error();
   return hold.work;
@@ -164,19 +172,27 @@ result<std::string> resume_work(agent_client& agents) {
 result<std::string> resume_cluster(const transport& nodes, std::uint64_t attempt_id) {
   agent_client agents{nodes, attempt_id};
   if (auto connected = agents.connect(); !connected) return connected.error();
+  if (!newest_hold(agents).is_copy)
+    return failure{errc::invalid_input,
+                   "no backup has been restored into this cluster; name the restored cluster, or "
+                   "add --from"};
   if (auto finished = agents.retry([&] { return require_finished_restore(agents); }); !finished)
     return finished.error();
   return resume_work(agents);
 }
 
-status stop_singletons(agent_client& agents) {
-  if (!has_singletons(agents)) return done{};
-  return enforce_hold(agents, step::STOP_SINGLETONS, [](auto) {});
+status freeze_work(agent_client& agents) {
+  if (work_of_programs(agents).empty()) return done{};
+  return enforce_hold(agents, step::FREEZE_WORK, [](auto) {});
 }
 
-status start_singletons(agent_client& agents) {
-  if (!has_singletons(agents) && newest_hold(agents).version == 0) return done{};
-  const auto changed = change_hold(agents, step::START_SINGLETONS, [](auto) {});
+status unfreeze_work(agent_client& agents) {
+  const auto hold = newest_hold(agents);
+  if (hold.since_ms == 0) return done{};
+  if (auto extended = extend_limits(agents, hold.since_ms); !extended) return extended;
+  // The work must continue even while a node is down, which the caller reports.
+  (void)synchronize_limits(agents);
+  const auto changed = change_hold(agents, step::UNFREEZE_WORK, [](auto) {});
   return changed ? status{done{}} : changed.error();
 }
 

@@ -113,7 +113,7 @@ class backup_run {
     // Even a step that fails may have frozen a part of the cluster. The singletons stop first, so
     // that they can still store their last results.
     relies_on_freeze_ = true;
-    if (auto stopped = stop_singletons(agents_); !stopped) return stopped;
+    if (auto stopped = freeze_work(agents_); !stopped) return stopped;
     if (auto marked = first_error(agents_.run_anywhere(step::FREEZE, partitions)); !marked)
       return marked;
     return synchronize_replicas(agents_, partitions, /*needs_all_replicas=*/true);
@@ -295,7 +295,7 @@ status unfreeze_cluster(const transport& nodes, std::uint64_t attempt_id) {
   // Unfreeze whatever is reachable, even if the replicas could not be synchronized first.
   const auto complete = synchronize_replicas(agents, all, /*needs_all_replicas=*/true);
   const auto erased = first_error(agents.run_anywhere(step::UNFREEZE, all));
-  const auto started = erased ? start_singletons(agents) : erased;
+  const auto started = erased ? unfreeze_work(agents) : erased;
   if (!complete)
     return failure{
         errc::unreachable,

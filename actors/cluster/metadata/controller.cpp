@@ -436,7 +436,7 @@ class controller final : public node_actor {
     add_blocked_departure(state_->view, notices);
     add_zone_with_majority(state_->view, notices);
     for (auto& each : find_unused_services(state_->view, room_)) notices.push_back(std::move(each));
-    if (const auto& hold = state_->view.hold; hold.stops_singletons())
+    if (const auto& hold = state_->view.hold; hold.holds_work())
       notices.push_back(findings::work_held(hold.is_frozen ? "" : hold.work));
     if (state_->view.are_moves_paused) notices.push_back(findings::moves_paused());
     // An actual shortage is reported above, and makes the warning of a future one redundant.

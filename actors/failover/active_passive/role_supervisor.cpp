@@ -228,7 +228,7 @@ void role_supervisor::follow_view() {
   std::string exclusion;
   if (view->is_provisional)
     exclusion = "the node waits for the cluster view";
-  else if (group_->is_singleton && view->hold.stops_singletons())
+  else if (group_->is_singleton && view->hold.holds_work())
     exclusion = view->hold.is_frozen ? "the cluster is frozen" : "the restored cluster is on hold";
   else if (group_->selector_name.empty() && !granter_->granters().has_replica(node().id))
     exclusion = "the node is not one of the granters";

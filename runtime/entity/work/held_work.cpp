@@ -1,6 +1,7 @@
 #include "runtime/entity/work/held_work.hpp"
 
 #include "runtime/entity/dispatcher.hpp"
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 
@@ -45,6 +46,36 @@ std::size_t extend_limit(outbox& records, section part, const std::string& name,
 }
 
 }  // namespace
+
+std::string describe_work_to_hold(const entity_host& program) {
+  bool has_effects = false;
+  bool has_sends = false;
+  bool has_timers = false;
+  for (const auto& owner : program.services())
+    for (const auto& each : owner.definition.receivers()) {
+      has_effects |= each.kind == detail::receiver_kind::effect;
+      if (each.usage == nullptr) continue;
+      has_sends |= !each.usage->actor_messages.empty();
+      has_timers |= !each.usage->timers.empty() || !each.steps.empty();  // A step may have a limit.
+    }
+
+  std::vector<std::string> parts;
+  if (has_effects) parts.emplace_back("effects");
+  if (has_sends) parts.emplace_back("sends to actors");
+  if (has_timers) parts.emplace_back("timers");
+  for (const auto& each : program.actors())
+    if (each.is_singleton) parts.push_back("singleton " + each.name);
+
+  std::string text;
+  for (const auto& part : parts) {
+    if (text.empty())
+      text = "its ";
+    else
+      text += &part == &parts.back() ? " and " : ", ";
+    text += part;
+  }
+  return text;
+}
 
 bool is_held_by_restore(std::string_view scheduled) {
   if (scheduled.starts_with(scheduled_name(section::procedure, deadline_procedure_name(""))))

@@ -5,6 +5,12 @@
 
 namespace understudy::entities {
 
+class entity_host;
+
+/// Names the work of `program` that acts on the world or by the clock, as in "its effects and
+/// timers". Returns an empty string if the program has none.
+std::string describe_work_to_hold(const entity_host& program);
+
 /// Returns true if `scheduled`, a result of scheduled_name(), is a timer or an effect's deadline.
 bool is_held_by_restore(std::string_view scheduled);
 

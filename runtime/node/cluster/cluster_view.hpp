@@ -189,12 +189,12 @@ struct work_hold {
   std::uint64_t version = 0;
   /// Names the work that a restored cluster holds until `restore --resume`. Otherwise empty.
   std::string work = {};
-  std::int64_t since_ms = 0;    ///< When the hold of `work` has begun, or 0.
-  bool is_frozen = false;       ///< True while `backup --freeze` stops the singletons.
+  std::int64_t since_ms = 0;    ///< Since when holds_work() is true, or 0.
+  bool is_frozen = false;       ///< True from `backup --freeze` until `backup --unfreeze`.
   std::uint64_t epoch_min = 0;  ///< No singleton starts in a lower epoch.
+  bool is_copy = false;         ///< True for good once the cluster has another cluster's data.
 
-  bool holds_work() const { return !work.empty(); }
-  bool stops_singletons() const { return holds_work() || is_frozen; }
+  bool holds_work() const { return !work.empty() || is_frozen; }
 
   friend bool operator==(const work_hold&, const work_hold&) = default;
 };

@@ -210,11 +210,12 @@ void write_hold(const work_hold& from, message::ClusterView::Hold::Builder to) {
   to.setSinceMillis(from.since_ms);
   to.setIsFrozen(from.is_frozen);
   to.setEpochMin(from.epoch_min);
+  to.setIsCopy(from.is_copy);
 }
 
 work_hold read_hold(message::ClusterView::Hold::Reader from) {
-  return {from.getVersion(), from.getWork(), from.getSinceMillis(), from.getIsFrozen(),
-          from.getEpochMin()};
+  return {from.getVersion(),  from.getWork(),     from.getSinceMillis(),
+          from.getIsFrozen(), from.getEpochMin(), from.getIsCopy()};
 }
 
 void write_token(const join_token& token, message::ClusterView::Token::Builder to) {

@@ -479,7 +479,7 @@ finding work_held(const std::string& work) {
   if (work.empty())
     return {finding_code::work_held,
             {},
-            "a backup has frozen the cluster, so no singleton runs",
+            "a backup has frozen the cluster, so no singleton, timer or effect runs",
             "use the new cluster, or stop that cluster and run the command backup --unfreeze",
             {work}};
   return {finding_code::work_held,

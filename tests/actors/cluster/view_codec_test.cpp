@@ -40,7 +40,7 @@ cluster_view view_with_every_field() {
           .authority_id = "i",
           .are_moves_paused = true,
           .revoked_names = {{"d.node.x", 14}},
-          .hold = {2, "its timers", 15, true, 16}};
+          .hold = {2, "its timers", 15, true, 16, true}};
 }
 
 TEST(ViewCodec, PreservesEveryField) {

@@ -299,7 +299,7 @@ std::string resume_command_line(std::span<char*> arguments) {
 
 int resume(const cluster_config& config) {
   const auto work = backup::resume_cluster(admin_transport(config, {}), random_attempt_id());
-  if (!work) return report_failure("the work may still be held: " + work.error().text);
+  if (!work) return report_failure("cannot resume the work: " + work.error().text);
   if ((*work).empty())
     print_line("cluster {} holds no work", config.name);
   else

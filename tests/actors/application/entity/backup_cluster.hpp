@@ -60,6 +60,8 @@ class backup_cluster : public courier_cluster {
 
   /// Runs before each request of a command. Returning false loses the request.
   std::function<bool(const std::string& node, step)> before_call = [](auto&, step) { return true; };
+  /// Returns what the command receives in place of a node's serialized reply.
+  std::function<std::string(std::string)> edit_reply = [](std::string reply) { return reply; };
 
   us::result<std::string> backup(us::backup::backup_options options = {}) {
     std::string file;
@@ -161,7 +163,7 @@ class backup_cluster : public courier_cluster {
       (void)advance_until(
           [&] { return *reply || !node(at).running() || node(at).start_count() != starts; }, 15s);
     }
-    if (*reply) return **reply;
+    if (*reply) return edit_reply(**reply);
     return us::failure{us::errc::unreachable, "no response"};
   }
 

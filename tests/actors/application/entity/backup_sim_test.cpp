@@ -3,6 +3,7 @@
 
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
 #include "runtime/entity/entity_host.hpp"
+#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "runtime/storage/state/memory_state.hpp"
@@ -335,7 +336,34 @@ TEST(BackupOfRecords, NeedsNoResume) {
   backup_cluster source{{}, plain};
   source.fill(1);
   backup_cluster target{{}, plain};
+  EXPECT_THAT(target.resume(), HasSubstr("no backup has been restored"));
   EXPECT_EQ(target.restore_on_hold(*source.backup()), "");
+  EXPECT_EQ(target.resume(), "");
+}
+
+/// Returns a serialized BackupReply as `edit` changes it.
+template <class Edit>
+std::string edited_reply(const std::string& bytes, Edit edit) {
+  capnp::MallocMessageBuilder copy;
+  copy.setRoot(*us::entities::stored_record<us::message::BackupReply>{bytes});
+  edit(copy.getRoot<us::message::BackupReply>());
+  return us::to_bytes(copy);
+}
+
+TEST(BackupAcrossVersions, BothTheCommandAndTheNodesMustKnowTheHold) {
+  backup_cluster cluster{{}};
+  const auto file = cluster.backup();
+  cluster.edit_reply = [](const std::string& bytes) {
+    return edited_reply(bytes, [](auto reply) { (void)reply.disownHold(); });
+  };
+  EXPECT_THAT(cluster.restore(*file), HasSubstr("upgrade all nodes first"));
+  EXPECT_THAT(error_text(cluster.backup({.freezes = true})), HasSubstr("upgrade all nodes first"));
+
+  // This command sees no work to hold, and so begins without a hold, like that of version 0.1.0.
+  cluster.edit_reply = [](const std::string& bytes) {
+    return edited_reply(bytes, [](auto reply) { reply.getHold().setProgramWork(""); });
+  };
+  EXPECT_THAT(cluster.restore(*file), HasSubstr("would not hold its effects and timers"));
 }
 
 /// Waits for four seconds, and then counts that its flow has ended.
@@ -363,11 +391,18 @@ TEST(BackupOfEntities, HeldTimeDoesNotCountTowardTheLimitOfAStep) {
   target.advance(10s);  // The time since the freeze is held time too.
   target.restore_on_hold(*file);
   target.advance(10s);
+  const auto expect_whole_limit = [](backup_cluster& cluster) {
+    cluster.advance(3s);
+    EXPECT_EQ(cluster.state<waiter>("x").getValue(), 0);
+    cluster.advance(3s);
+    EXPECT_EQ(cluster.state<waiter>("x").getValue(), 1);
+  };
   ASSERT_EQ(target.resume(), "");
-  target.advance(3s);
-  EXPECT_EQ(target.state<waiter>("x").getValue(), 0);
-  target.advance(3s);
-  EXPECT_EQ(target.state<waiter>("x").getValue(), 1);
+  expect_whole_limit(target);
+
+  source.advance(10s);
+  ASSERT_EQ(source.unfreeze(), "");
+  expect_whole_limit(source);
 }
 
 /// Lists the epochs of its running instances.

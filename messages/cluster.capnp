@@ -179,6 +179,7 @@ struct NodeRoom {
   mayHaveClients @5 :Bool;
   unusedServices @6 :List(UnusedService);  # Null if the node is too old to delete a service.
   isUpgraded @7 :Bool;
+  mayBeCopy @8 :Bool;
 
   struct UnusedService {
     name @0 :Text;

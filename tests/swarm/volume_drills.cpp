@@ -90,6 +90,7 @@ std::string find_dialed_original(deployment& original, deployment& copies,
     copies.world().node(name).disk().restore(original.world().node(name).disk().back_up(),
                                              host.file.nodes.size() == 1 || !are_images);
   }
+  const auto actions = copies.outside.actions;
   const duration longest = 20 * copies.config().timing.election_timeout_min;
   for (int start = 0; start < 3; ++start) {
     for (const auto& name : copied) {
@@ -100,6 +101,12 @@ std::string find_dialed_original(deployment& original, deployment& copies,
     for (const auto& name : copied)
       if (auto dial = describe_dial(copies, name, *original.view()); !dial.empty()) return dial;
   }
+  // A sole node that is killed before its first commit no longer knows that it is a copy.
+  const auto lists_peers = [&](const auto& name) {
+    return copies.machines.at(name).file.nodes.size() > 1 && !copies.machines.at(name).joined;
+  };
+  if (copies.outside.actions != actions && std::ranges::all_of(copied, lists_peers))
+    return "the copies have acted on the world";
   return {};
 }
 

@@ -126,7 +126,9 @@ class relay final : public node_actor {
     if (is_stopping() && effects_.is_idle()) return quit();
     effects_.stop_ended_attempts();
 
-    const bool is_held = node().view()->hold.holds_work();
+    const auto view = node().view();
+    const bool is_held =
+        view->hold.holds_work() || node().observed->distrusted->is_apart_from(*view);
     std::vector<std::uint32_t> driven;
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
       // Rotates, so that the partitions share the limit on pending requests.

@@ -21,6 +21,7 @@
 #include "actors/cluster/metadata/settings_rules.hpp"
 #include "runtime/config_file/failure_domains.hpp"
 #include "runtime/core/timer.hpp"
+#include "runtime/entity/work/held_work.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/findings/notices.hpp"
@@ -254,6 +255,8 @@ class controller final : public node_actor {
     auto next = *state_;
     ++next.view.version;
     record_upgrades(next.view, room_);
+    // The hold comes no later than the first new address, which ends a node's own caution.
+    if (is_copied_cluster(next.view)) hold_copied_work(next.view.hold);
     applied_ = std::exchange(waiting_, {});
     for (auto& each : applied_) apply(each, next);
 
@@ -275,6 +278,24 @@ class controller final : public node_actor {
     }
     ++next.view.version;
     commit(std::move(next));
+  }
+
+  /// Returns true if no node that this controller hears is where `view` has it. The original
+  /// cluster may then still run at these addresses.
+  bool is_copied_cluster(const cluster_view& view) const {
+    const auto may_be_copy = [](const auto& each) { return each.second.may_be_copy; };
+    return node().observed->distrusted->is_apart_from(view) &&
+           std::ranges::all_of(*room_.nodes, may_be_copy);
+  }
+
+  /// Holds the work as a restore does (actors/cluster/backup/hold.hpp).
+  void hold_copied_work(work_hold& hold) const {
+    if (!hold.work.empty() || !node().entity_host) return;
+    hold.work = entities::describe_work_to_hold(*node().entity_host);
+    if (hold.work.empty()) return;
+    ++hold.version;
+    hold.is_copy = true;
+    if (hold.since_ms == 0) hold.since_ms = node().cluster_time_ms();
   }
 
   void apply(command& pending, cluster_metadata& state) {

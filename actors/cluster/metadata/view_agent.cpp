@@ -146,6 +146,8 @@ class view_agent final : public node_actor {
   void report_room(const understudy::sender& to) {
     auto room = measure_room(node(), unused_services_);
     room.may_have_clients = now() < has_clients_until_;
+    const auto view = node().view();
+    room.may_be_copy = view->is_provisional || node().observed->distrusted->is_apart_from(*view);
     (void)send_frame<message::NodeRoom>(to.reply_address(), {},
                                         [&](auto out) { write_room(room, out); });
   }

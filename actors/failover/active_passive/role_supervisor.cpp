@@ -230,6 +230,8 @@ void role_supervisor::follow_view() {
     exclusion = "the node waits for the cluster view";
   else if (group_->is_singleton && view->hold.holds_work())
     exclusion = view->hold.is_frozen ? "the cluster is frozen" : "the restored cluster is on hold";
+  else if (group_->is_singleton && node().observed->distrusted->is_apart_from(*view))
+    exclusion = "the node may be a copy, because the cluster view lacks its new address";
   else if (group_->selector_name.empty() && !granter_->granters().has_replica(node().id))
     exclusion = "the node is not one of the granters";
   if (exclusion != conditions_.exclusion)

@@ -44,6 +44,20 @@ distrusted_addresses::distrusted_addresses(disk& storage, const cluster_config& 
   is_sole_founder_ = !cluster.is_received() && listed_.empty() && !is_copied_directory(storage);
 }
 
+bool distrusted_addresses::has_moved_from(const cluster_view& view) const {
+  const auto* own = view.find(self_);
+  return own != nullptr && !own->address.empty() && own->address != own_address_;
+}
+
+bool distrusted_addresses::is_apart_from(const cluster_view& view) const {
+  if (!has_moved_from(view) || is_sole_founder_) return false;
+  return std::ranges::none_of(view.nodes, [this](const peer& each) {
+    const auto listed = listed_.find(each.id);
+    const bool is_listed_there = listed != listed_.end() && listed->second == each.address;
+    return is_listed_there || seeds_.contains(each.address);
+  });
+}
+
 /// Returns true if the node's own configuration confirms that it belongs to the cluster of `view`.
 /// The configuration must name a node of the view at its address, and none at another address.
 ///
@@ -60,12 +74,10 @@ bool distrusted_addresses::agrees_with(const cluster_view& view) const {
 }
 
 status distrusted_addresses::follow(disk& storage, const cluster_view& view) {
-  const auto* own = view.find(self_);
-  const bool has_moved = own != nullptr && !own->address.empty() && own->address != own_address_;
   std::unique_lock lock{mutex_};
 
   // A node that may be a copy trusts only the addresses that its file or a peer has confirmed.
-  if (has_moved && !agrees_with(view))
+  if (has_moved_from(view) && !agrees_with(view))
     for (const auto& each : view.nodes) {
       const auto listed = listed_.find(each.id);
       const bool is_listed_there = listed != listed_.end() && listed->second == each.address;

@@ -48,10 +48,15 @@ class distrusted_addresses {
   /// next follow() stores that, or nodes that have moved back would distrust each other forever.
   void confirm(const std::string& address);
 
+  /// Returns true if this node is at a new address, and its configuration leads to no node of
+  /// `view`. Such a node may be a copy, and does not act on the world until a view has its address.
+  bool is_apart_from(const cluster_view& view) const;
+
   bool contains(const std::string& address) const;
   bool empty() const;
 
  private:
+  bool has_moved_from(const cluster_view& view) const;
   bool agrees_with(const cluster_view& view) const;
 
   node_id self_;

@@ -7,6 +7,7 @@ void write_room(const node_room& room, message::NodeRoom::Builder to) {
   to.setDiskTotal(room.disk.space.total);
   to.setDiskAvailable(room.disk.space.available);
   to.setDiskLogReserve(static_cast<std::uint64_t>(room.disk.log_reserve));
+  to.setMayBeCopy(room.may_be_copy);
   to.setMayHaveClients(room.may_have_clients);
   to.setIsUpgraded(room.is_upgraded);
   auto list = to.initReplicas(static_cast<unsigned>(room.replicas.size()));
@@ -39,6 +40,7 @@ node_room read_room(message::NodeRoom::Reader from) {
                  {{std::min(from.getDiskTotal(), disk_bytes_max),
                    std::min(from.getDiskAvailable(), disk_bytes_max)},
                   size_of(from.getDiskLogReserve())}};
+  room.may_be_copy = from.getMayBeCopy();
   room.may_have_clients = from.getMayHaveClients();
   room.is_upgraded = from.getIsUpgraded();
 

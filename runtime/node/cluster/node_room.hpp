@@ -63,6 +63,8 @@ struct node_room {
   /// By name. nullopt if the node is too old to delete a service.
   std::optional<std::map<std::string, unused_service>> unused_services = {};
   bool is_upgraded = true;  ///< False if the node runs release 0.1.0.
+  /// True if the node has no committed view, or is apart from it (distrusted_addresses.hpp).
+  bool may_be_copy = false;
 };
 
 void write_room(const node_room& room, message::NodeRoom::Builder to);

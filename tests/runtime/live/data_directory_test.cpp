@@ -116,6 +116,9 @@ TEST_F(DataDirectory, DistrustsAnAddressUntilThePeerThereHasConnected) {
     view.nodes.push_back({.id = node_id_of(name), .name = name, .address = name + ":1"});
   ASSERT_TRUE(distrusted_addresses(*storage, file, "a").follow(*storage, view));
   distrusted_addresses restarted{*storage, file, "a"};
+  EXPECT_TRUE(restarted.is_apart_from(view));
+  edit_origin(file).seeds = {{"b", 1}};
+  EXPECT_FALSE(distrusted_addresses(*storage, file, "a").is_apart_from(view));
   restarted.confirm("b:1");
   ASSERT_TRUE(restarted.follow(*storage, view));
   EXPECT_THAT(load_distrusted_addresses(*storage), testing::ElementsAre("c:1"));

@@ -48,6 +48,7 @@ struct BackupRequest {
     # The following steps apply to each element of `partitions` again.
     extendLimits @23;        # The value of a result is not empty if the step must be repeated.
     writeKeys @24;
+    pinKeys @25;             # Pins only the idempotency keys, and returns the replica's position.
   }
 
   struct Partition {
@@ -110,6 +111,7 @@ struct BackupRecords {
   partition @1 :UInt32;
   encoded @2 :Data;          # Records in the encoding of encode_record().
   keys @3 :Data;             # A serialized SavedKeys, or empty.
+  keyWithSiblings @4 :Data;  # read: a record of which the snapshot has only the newest version.
 }
 
 struct BackupBlock {

@@ -130,6 +130,7 @@ struct pending_read {
     partition_ref partition;
     std::string bytes;
     bool has_keys = false;  ///< If false, `bytes` are records.
+    std::optional<std::string> key_with_siblings = {};
   };
   std::vector<chunk> chunks = {};
   std::size_t bytes = 0;
@@ -439,7 +440,8 @@ class backup_agent final : public node_actor {
     switch (request.getStep()) {
       case step::LOCATE: return locate(partition, on_result);
       case step::CATCH_UP: return catch_up(partition, position, nullptr, on_result);
-      case step::PIN: return pin(partition, position, on_result);
+      case step::PIN:
+      case step::PIN_KEYS: return pin(request.getStep(), partition, position, on_result);
       case step::PAUSE:
       case step::RESUME: return pause_or_resume(request, partition, on_result);
       case step::EXTEND_LIMITS: return extend_limits(request, partition, on_result);
@@ -518,7 +520,7 @@ class backup_agent final : public node_actor {
 
   /// Starts a snapshot of the local replica once that has reached `position`, and keeps the
   /// snapshot for the reads.
-  void pin(const partition_ref& partition, const std::string& position,
+  void pin(BackupRequest::Step action, const partition_ref& partition, const std::string& position,
            const step_callback& on_result) {
     if (reserved_->read_count > 0)
       return on_result(failure{errc::invalid_input, "the snapshots are already being read"});
@@ -526,6 +528,7 @@ class backup_agent final : public node_actor {
     // The replica must not move away while its snapshot is in use.
     const auto snapshot =
         std::make_shared<snapshot_export>(reserved_->budget, node().ports.random->next());
+    if (action == BackupRequest::Step::PIN_KEYS) snapshot->skip_records();
     reserved_->pins.erase(partition.name());
     post(node().registry->find(partition_manager_key()),
          hold_replica{partition.owner->name(), partition.index, snapshot});
@@ -553,7 +556,7 @@ class backup_agent final : public node_actor {
       if (feed.is_suspended() || !at.covers(*required))
         return failure{errc::overloaded, "the replica lags behind the other replicas"};
       if (snapshot) feed.start_export(snapshot);
-      return std::string{};
+      return at.encode();
     };
     poll_replica(partition, step, now() + node().timing.request_timeout, on_result);
   }
@@ -631,13 +634,14 @@ class backup_agent final : public node_actor {
           return has_keys ? feed.read_exported_keys(*next.snapshot)
                           : feed.read_export(*next.snapshot);
         },
-        [this, read, has_keys, partition = next.partition](result<std::string> chunk) {
+        [this, read, has_keys, next](result<std::string> chunk) {
           if (!chunk)
-            return read->respond(error_reply(partition.name() + ": " + chunk.error().text));
+            return read->respond(error_reply(next.partition.name() + ": " + chunk.error().text));
           // The overhead also bounds the number of empty chunks in one reply.
           constexpr std::size_t chunk_overhead_bytes = 1024;
           read->bytes += chunk->size() + chunk_overhead_bytes;
-          read->chunks.push_back({partition, std::move(*chunk), has_keys});
+          read->chunks.push_back(
+              {next.partition, std::move(*chunk), has_keys, next.snapshot->key_with_siblings});
           continue_read(read);
         });
   }
@@ -660,7 +664,8 @@ class backup_agent final : public node_actor {
     reply.setRestMillis(static_cast<std::uint16_t>(rest_after(read) / 1ms));
     auto listed = reply.initRecords(static_cast<unsigned>(read.chunks.size()));
     for (unsigned i = 0; i < listed.size(); ++i) {
-      const auto& [partition, bytes, has_keys] = read.chunks[i];
+      const auto& [partition, bytes, has_keys, key_with_siblings] = read.chunks[i];
+      if (key_with_siblings) listed[i].setKeyWithSiblings(data_of(*key_with_siblings));
       listed[i].setService(partition.owner->name());
       listed[i].setPartition(partition.index);
       if (has_keys)

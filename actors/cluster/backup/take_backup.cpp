@@ -8,7 +8,12 @@
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <unordered_set>
+
+#include "messages/snapshot.capnp.h"
 
 namespace understudy::backup {
 
@@ -70,6 +75,7 @@ class backup_run {
     if (options_.freezes) {
       if (auto frozen = freeze(all); !frozen) return frozen;
     }
+    pin_keys(agents_.with_several_writers(all));
     if (auto selected = select_sources(all); !selected) return selected;
 
     // Only partitions that exchange messages need a consistent cut, and a freeze has made one.
@@ -129,17 +135,38 @@ class backup_run {
     return done{};
   }
 
+  /// Pins the idempotency keys of each replica that answers. With several writers, the source of
+  /// the records may lack keys, because a replica that has loaded a snapshot has none from before.
+  void pin_keys(const partition_set& partitions) {
+    for (const auto& node : agents_.nodes()) {
+      if (!agents_.holds().contains(node)) continue;  // Version 0.1.0 exports no keys.
+      const auto stored = agents_.stored_on(node, partitions);
+      for (const auto& [partition, outcome] : agents_.run(node, step::PIN_KEYS, stored))
+        if (const auto position = outcome ? replica_position::decode(*outcome) : std::nullopt) {
+          pinned_keys_[partition].position.merge(*position);
+          pinned_keys_[partition].nodes.insert(node);
+        }
+    }
+  }
+
+  /// Adds the writes whose keys are pinned. A key without its write would make a retry skip it.
+  position_map with_pinned_keys(position_map positions) const {
+    for (const auto& [partition, keys] : pinned_keys_) positions[partition].merge(keys.position);
+    return positions;
+  }
+
   /// Pins each partition at the first node whose replica has the acknowledged writes.
   status select_sources(const partition_set& partitions) {
     const auto writes = locate_acknowledged_writes(agents_, partitions, options_.freezes);
     if (!writes.gap.empty())
       if (auto allowed = tolerate(writes.gap); !allowed) return allowed;
     auto remaining = partitions;
-    const auto pinned = pin_at_any_node(remaining, writes.positions);
+    const auto pinned = pin_at_any_node(remaining, with_pinned_keys(writes.positions));
     if (pinned) return pinned;
 
     // With --best-effort, settle for any replica of the remaining partitions, however far it lags.
     if (auto allowed = tolerate(pinned.error().text); !allowed) return allowed;
+    for (const auto& each : remaining) pinned_keys_.erase(each);
     return pin_at_any_node(remaining, {});
   }
 
@@ -150,6 +177,8 @@ class backup_run {
     for (const auto& node : agents_.nodes()) {
       const auto candidates = agents_.stored_on(node, remaining);
       for (const auto& [partition, outcome] : agents_.run(node, step::PIN, candidates, positions)) {
+        // The step has replaced the node's pin of the keys.
+        if (pinned_keys_.contains(partition)) pinned_keys_.at(partition).nodes.erase(node);
         if (outcome) {
           source_of_[partition] = node;
           remaining.erase(partition);
@@ -175,7 +204,7 @@ class backup_run {
     if (outcome) {
       const auto writes = locate_acknowledged_writes(agents_, partitions);
       auto remaining = partitions;
-      outcome = writes.gap.empty() ? pin_at_any_node(remaining, writes.positions)
+      outcome = writes.gap.empty() ? pin_at_any_node(remaining, with_pinned_keys(writes.positions))
                                    : failure{errc::unreachable, writes.gap};
     }
 
@@ -201,12 +230,21 @@ class backup_run {
   status copy_records() {
     std::set<std::string> sources;
     for (const auto& [partition, node] : source_of_) sources.insert(node);
+    for (const auto& [partition, keys] : pinned_keys_)
+      sources.insert(keys.nodes.begin(), keys.nodes.end());
 
     for (std::uint64_t round = 0; !sources.empty(); ++round)
       for (const auto& node : std::set{sources}) {  // A copy, because the loop erases nodes.
         const auto bytes =
             agents_.call(node, step::READ, [round](auto request) { request.setOffset(round); });
-        if (!bytes) return bytes.error();
+        if (!bytes) {
+          const auto is_its = [&](const auto& each) { return each.second == node; };
+          if (std::ranges::any_of(source_of_, is_its)) return bytes.error();
+          const auto problem = "the idempotency keys of node " + node + " are unavailable: ";
+          if (auto allowed = tolerate(problem + bytes.error().text); !allowed) return allowed;
+          sources.erase(node);
+          continue;
+        }
         const entities::stored_record<message::BackupReply> reply{*bytes};
         for (const auto records : reply->getRecords())
           if (auto written = write_if_selected(node, records); !written) return written;
@@ -230,19 +268,47 @@ class backup_run {
     const std::string service = records.getService();
     const auto layout = agents_.services().find(service);
     if (layout == agents_.services().end()) return done{};
-    const auto source =
-        source_of_.find({service, {records.getPartition(), layout->second.partitions}});
-    if (source == source_of_.end() || source->second != node) return done{};
+    const partition_name partition{service, {records.getPartition(), layout->second.partitions}};
+    const auto source = source_of_.find(partition);
+    if (source == source_of_.end() || source->second != node) {
+      const auto keys = pinned_keys_.find(partition);
+      const bool has_keys = keys != pinned_keys_.end() && keys->second.nodes.contains(node);
+      return has_keys ? write_new_keys(partition, records) : done{};
+    }
 
-    copied_.insert(source->first);
+    if (records.hasKeyWithSiblings()) {
+      const auto problem = fmt::format(
+          "a backup holds only the newest version of a record, but the record {:?} of {} has "
+          "siblings, which a handler must first resolve",
+          text_of(records.getKeyWithSiblings()), partition.text());
+      if (auto allowed = tolerate(problem); !allowed) return allowed;
+    }
+
+    copied_.insert(partition);
     bool is_frozen = false;
     const auto kept = without_transient_records(text_of(records.getEncoded()), is_frozen);
-    if (is_frozen) frozen_.insert(source->first);
-    if (auto written =
-            file_.write_keys(service, records.getPartition(), text_of(records.getKeys()));
-        !written)
-      return written;
-    return file_.write_records(service, records.getPartition(), kept);
+    if (is_frozen) frozen_.insert(partition);
+    if (auto written = write_new_keys(partition, records); !written) return written;
+    return file_.write_records(service, partition.id.index, kept);
+  }
+
+  /// Writes those idempotency keys of `records` that no other replica has supplied.
+  status write_new_keys(const partition_name& partition, message::BackupRecords::Reader records) {
+    const std::string bytes{text_of(records.getKeys())};
+    const auto pinned = pinned_keys_.find(partition);
+    if (bytes.empty() || pinned == pinned_keys_.end())
+      return file_.write_keys(partition.service, partition.id.index, bytes);
+
+    const entities::stored_record<message::SavedKeys> saved{bytes};
+    std::vector<message::SavedKey::Reader> added;
+    for (const auto each : saved->getKeys())
+      if (pinned->second.written.insert(each.getKey()).second) added.push_back(each);
+    if (added.empty()) return done{};
+    const auto part = entities::serialize<message::SavedKeys>([&](auto out) {
+      auto listed = out.initKeys(static_cast<unsigned>(added.size()));
+      for (unsigned i = 0; i < listed.size(); ++i) listed.setWithCaveats(i, added[i]);
+    });
+    return file_.write_keys(partition.service, partition.id.index, part);
   }
 
   status write_manifest() {
@@ -265,10 +331,18 @@ class backup_run {
     return content;
   }
 
+  /// The idempotency keys of a partition with several writers.
+  struct key_sources {
+    std::set<std::string> nodes;  ///< The nodes that have pinned only their keys.
+    replica_position position;    ///< Covers the writes of all pinned keys.
+    std::unordered_set<std::uint64_t> written;
+  };
+
   const backup_options& options_;
   agent_client agents_;
   file_writer file_;
   std::map<partition_name, std::string> source_of_;  ///< The node that has pinned each partition.
+  std::map<partition_name, key_sources> pinned_keys_;
   partition_set copied_;  ///< The partitions of which the file has at least one chunk.
   std::vector<std::string> warnings_;
   std::string schemas_;  ///< See manifest::schemas.

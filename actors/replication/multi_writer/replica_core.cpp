@@ -56,6 +56,15 @@ class resolved_records final : public committed_records {
   const store& store_;
 };
 
+/// Returns true if the record `key` has versions that only record::siblings() shows, and whose loss
+/// the program has not accepted.
+bool has_unresolved_siblings(const group& replica_group, const store& data, std::string_view key) {
+  const auto& plans = replica_group.plans;
+  const auto* plan = plans.exposes_siblings() ? plans.find(key) : nullptr;
+  return plan != nullptr && plan->needs_siblings &&
+         data.records().get(key).form == crdt::record_form::siblings;
+}
+
 }  // namespace
 
 replica_core::replica_core(node_actor& self, const group& replica_group, events handlers)
@@ -72,7 +81,8 @@ replica_core::components::components(replica_core& core, std::unique_ptr<store> 
       feed(core.self_.shared_node(), core.group_.service.name(), core.group_.partition,
            core.group_.on_commit,
            std::make_unique<resolved_records>(core.self_.node(), core.group_, *data),
-           data->requests().exported()),
+           data->requests().exported(),
+           std::bind_front(has_unresolved_siblings, std::cref(core.group_), std::cref(*data))),
       provider(core.self_, core.group_, *data, compactor),
       fetcher(core.self_, core.group_, *data, backlog,
               std::bind_front(&replica_core::on_merge_ended, &core)),

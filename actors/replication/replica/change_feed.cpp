@@ -50,14 +50,15 @@ bool report_deletion(const node_context& node, std::string_view service, partiti
 
 change_feed::change_feed(node_ptr node, std::string service, partition_id partition,
                          commit_hook hook, std::unique_ptr<committed_records> records,
-                         exported_keys keys)
+                         exported_keys keys, std::function<bool(std::string_view key)> has_siblings)
     : node_(std::move(node)),
       service_(std::move(service)),
       partition_(partition),
       observer_(node_->entity_host->commit_observer(service_)),
       hook_(std::move(hook)),
       records_(std::move(records)),
-      keys_(keys) {}
+      keys_(keys),
+      has_siblings_(std::move(has_siblings)) {}
 
 void change_feed::before_change(std::string_view key) {
   if (const auto running = export_.lock()) running->before_change(*records_, key);
@@ -141,6 +142,7 @@ void change_feed::retry_hook() try {
 void change_feed::start_export(const std::shared_ptr<snapshot_export>& snapshot) {
   cancel_export("another backup has started");
   export_ = snapshot;
+  snapshot->has_siblings = has_siblings_;
 
   // The scan skips later keys. These would make a retry skip a write that the snapshot lacks.
   snapshot->next_keys = keys_.table->begin_scan();

@@ -26,9 +26,11 @@ class snapshot_export;
 
 class change_feed {
  public:
-  /// `hook` may be null. `records` and `keys` must stay usable while the feed is not suspended.
+  /// `hook` may be null. The later arguments must stay usable while the feed is not suspended. See
+  /// snapshot_export for `has_siblings`.
   change_feed(node_ptr node, std::string service, partition_id partition, commit_hook hook,
-              std::unique_ptr<committed_records> records, exported_keys keys);
+              std::unique_ptr<committed_records> records, exported_keys keys,
+              std::function<bool(std::string_view key)> has_siblings = nullptr);
   change_feed(change_feed&&) = delete;
 
   const committed_records& records() const { return *records_; }
@@ -79,6 +81,7 @@ class change_feed {
   std::shared_ptr<change_feed*> timer_anchor_;
   std::unique_ptr<committed_records> records_;
   exported_keys keys_;
+  std::function<bool(std::string_view key)> has_siblings_;
   std::weak_ptr<snapshot_export> export_;
   bool suspended_ = true;
 };

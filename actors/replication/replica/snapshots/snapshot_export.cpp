@@ -46,7 +46,7 @@ void snapshot_export::before_change(const committed_records& records, std::strin
       saved_.emplace_back();
     }
     const auto size_before = saved_.back().size();
-    encode_record(key, *value, saved_.back());
+    add_record(key, *value, saved_.back());
     added_bytes += saved_.back().size() - size_before;
   }
   charge(added_bytes);
@@ -79,7 +79,7 @@ std::string snapshot_export::scan_chunk(const committed_records& records) {
   scan_budget budget{scan_budget::default_steps, bookmark_};
   const auto next =
       records.scan(next_slot_, budget, [&](std::string_view key, std::string_view value) {
-        if (changed_.empty() || !changed_.contains(id_of(key))) encode_record(key, value, chunk);
+        if (changed_.empty() || !changed_.contains(id_of(key))) add_record(key, value, chunk);
         if (chunk.size() >= chunk_bytes) budget.exhaust();
       });
 
@@ -93,6 +93,11 @@ std::string snapshot_export::scan_chunk(const committed_records& records) {
     changed_.erase(changed_.begin());
   }
   return chunk;
+}
+
+void snapshot_export::add_record(std::string_view key, std::string_view value, std::string& chunk) {
+  encode_record(key, value, chunk);
+  if (has_siblings && !key_with_siblings && has_siblings(key)) key_with_siblings = key;
 }
 
 void snapshot_export::fail(failure cause) {

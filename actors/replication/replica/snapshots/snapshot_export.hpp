@@ -20,6 +20,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -55,6 +56,8 @@ class snapshot_export {
   /// and the error that was passed to fail().
   /// @throws state_failure if the records are unreadable.
   result<std::string> read_chunk(const committed_records& records);
+  /// Leaves out all records, so that only the idempotency keys remain. Call before the start.
+  void skip_records() { next_slot_ = slots_per_partition; }
   /// Frees the saved data, and makes read_chunk() return `cause`. Keeps an earlier cause.
   void fail(failure cause);
 
@@ -67,6 +70,10 @@ class snapshot_export {
 
   /// The idempotency keys that belong to the records and have not been read yet.
   std::optional<idempotency_table::cursor> next_keys;
+  /// Tells the records of which the export gets only the newest of several versions. May be null.
+  std::function<bool(std::string_view key)> has_siblings;
+  /// The key of the first such record that the export has met.
+  std::optional<std::string> key_with_siblings;
 
  private:
   using key_id = std::pair<std::uint32_t, std::uint64_t>;  ///< The slot and a salted hash.
@@ -74,6 +81,7 @@ class snapshot_export {
   bool is_scanned() const { return next_slot_ == slots_per_partition; }
   key_id id_of(std::string_view key) const;
   std::string scan_chunk(const committed_records& records);
+  void add_record(std::string_view key, std::string_view value, std::string& chunk);
   void charge(std::size_t bytes);
   void release(std::size_t bytes);
 

@@ -329,6 +329,72 @@ TEST_P(Backup, CarriesTheIdempotencyKeysToEveryPattern) {
   }
 }
 
+/// Returns a serialized BackupReply as `edit` changes it.
+template <class Edit>
+std::string edited_reply(const std::string& bytes, Edit edit) {
+  capnp::MallocMessageBuilder copy;
+  copy.setRoot(*us::entities::stored_record<us::message::BackupReply>{bytes});
+  edit(copy.getRoot<us::message::BackupReply>());
+  return us::to_bytes(copy);
+}
+
+TEST(BackupWithSeveralWriters, CarriesTheKeysThatItsSourceLacks) {
+  const auto add_once = [](backup_cluster& cluster) {
+    const auto fill = [](auto add) { add.setAmount(5); };
+    const auto call =
+        cluster.client_at("b").call<Add>(us::ref<sink>{"x"}, fill, {.idempotency_key = 1}).wait();
+    return call.done() ? call.reply().getCount() : 0;
+  };
+  const us::cluster_options options{.replication = replication_pattern::leader_leader};
+  backup_cluster source{options};
+  ASSERT_EQ(add_once(source), 5u);
+  source.advance(1s);
+
+  // Node a is the source of the records, and seems to have no keys, as after a rebuild.
+  std::string asked;
+  source.before_call = [&](const std::string& node, step) {
+    asked = node;
+    return true;
+  };
+  source.edit_reply = [&](const std::string& bytes) {
+    return edited_reply(bytes, [&](auto reply) {
+      for (auto each : reply.getRecords())
+        if (asked == "a") (void)each.disownKeys();
+    });
+  };
+  const auto file = source.backup();
+  ASSERT_EQ(error_text(file), "");
+  backup_cluster target{options};
+  ASSERT_EQ(target.restore(*file), "");
+  EXPECT_EQ(add_once(target), 5u);
+}
+
+TEST(BackupWithSeveralWriters, FailsUntilTheSiblingsAreResolved) {
+  const auto program = [] {
+    us::service lists{"counter"};
+    lists.on<counter::Add, counter::Total>(
+        [](counter::Add::Reader add) { return add.getName(); },
+        [](us::record<counter::Add>& kept, counter::Add::Reader add, counter::Total::Builder) {
+          (void)kept.siblings();
+          kept.reset().setAmount(add.getAmount());
+        });
+    return us::app{.name = "plain", .services = {us::service{"courier"}, lists}};
+  };
+  backup_cluster source{{.replication = replication_pattern::leader_leader,
+                         .conflicts = us::conflict_policy::siblings},
+                        program};
+  source.network().isolate({"a"});
+  ASSERT_EQ(source.add("a", "x", 1), 0);
+  ASSERT_EQ(source.add("b", "x", 2), 0);
+  source.network().heal();
+  source.advance(3s);
+  EXPECT_THAT(error_text(source.backup()), HasSubstr("x\" of counter has siblings"));
+  EXPECT_EQ(error_text(source.backup({.best_effort = true})), "");
+  EXPECT_THAT(source.warnings, testing::ElementsAre(HasSubstr("has siblings")));
+  ASSERT_EQ(source.add("a", "x", 3), 0);
+  EXPECT_EQ(error_text(source.backup({.freezes = true})), "");
+}
+
 TEST(BackupOfRecords, NeedsNoResume) {
   const auto plain = [] {
     return us::app{.name = "plain", .services = {us::service{"courier"}, record_counter_service()}};
@@ -339,15 +405,6 @@ TEST(BackupOfRecords, NeedsNoResume) {
   EXPECT_THAT(target.resume(), HasSubstr("no backup has been restored"));
   EXPECT_EQ(target.restore_on_hold(*source.backup()), "");
   EXPECT_EQ(target.resume(), "");
-}
-
-/// Returns a serialized BackupReply as `edit` changes it.
-template <class Edit>
-std::string edited_reply(const std::string& bytes, Edit edit) {
-  capnp::MallocMessageBuilder copy;
-  copy.setRoot(*us::entities::stored_record<us::message::BackupReply>{bytes});
-  edit(copy.getRoot<us::message::BackupReply>());
-  return us::to_bytes(copy);
 }
 
 TEST(BackupAcrossVersions, BothTheCommandAndTheNodesMustKnowTheHold) {

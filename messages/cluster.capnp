@@ -127,6 +127,7 @@ struct ViewUpdate {
 
 struct InitRequest {         # Asks the coordinator to create the cluster.
   millis @0 :UInt32;         # For how long the request holds.
+  isOnHold @1 :Bool;         # True if the cluster starts with the hold of a restore.
 }
 
 struct InitReply {

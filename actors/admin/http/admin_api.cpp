@@ -189,7 +189,7 @@ std::vector<route> admin_api::cluster_routes() const {
   // clang-format off
   return {
       {"POST", "/api/v1/init", operate, create_cluster,
-       {}, {}, route::changes_rights | route::before_first_view},
+       {boolean_parameter("hold")}, {}, route::changes_rights | route::before_first_view},
       {"GET", "/api/v1/settings", user_role::read, send_shared_text},
       {"POST", "/api/v1/settings", operate, apply, {upgrade}, text, changes_access},
       {"POST", "/api/v1/settings/check", operate, dry_run, {upgrade}, text, route::own_audit},

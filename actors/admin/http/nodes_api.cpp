@@ -175,10 +175,11 @@ void create_cluster(const routed_request& call) {
   if (!is_elastic(*call.node->view())) return call.reply.send(conflict_response(fixed_nodes_text));
   call.reply.set_fallback(2 * call.node->timing.command_timeout() + event_loop_grace,
                           unknown_response("the node does not respond; repeat the command"));
-  metadata::init_cluster(*call.node, [reply = call.reply, views = call.node->views](auto& outcome) {
+  const auto on_done = [reply = call.reply, views = call.node->views](auto& outcome) {
     if (!outcome) return reply.send(conflict_response(outcome.error().text));
     send_command_reply(reply, views->current()->version, {}, *outcome);
-  });
+  };
+  metadata::init_cluster(*call.node, on_done, call.is_true("hold"));
 }
 
 void drain_node(const routed_request& call) {

@@ -67,6 +67,18 @@ status check_ownership(const std::vector<service>& services, const manifest& con
                                           foreign_key_message(owner, *foreign, partition)};
 }
 
+/// Creates the cluster, and waits until each node has learned of that.
+status create_cluster(const transport& nodes, const restore_options& options) {
+  if (auto created = options.create_cluster(); !created) return created;
+  const agent_client agents{nodes, options.attempt_id};
+  return agents.retry([&]() -> status {
+    for (const auto& node : nodes.nodes)
+      if (const auto reply = agents.call(node, step::DESCRIBE, [](auto) {}); !reply)
+        return reply.error();
+    return done{};
+  });
+}
+
 /// The state of one restore_backup(). The numbers of the steps are those of restore_backup.hpp.
 class restore_run {
  public:
@@ -401,6 +413,8 @@ result<restore_report> restore_backup(const transport& nodes, const byte_source&
     if (const auto verified = verify_backup(file, options); !verified)
       return failure{verified.error().code, verified.error().text + "; nothing was changed"};
   }
+  if (options.create_cluster)
+    if (auto created = create_cluster(nodes, options); !created) return created.error();
   return restore_run{nodes, file, options}.run();
 }
 

@@ -33,6 +33,8 @@ struct restore_options {
   std::function<void(restore_phase, const totals&)> on_progress = [](auto, auto&) {};
   std::string accepted_schema_change = {};  ///< The option `--accept-schema-change`.
   bool resumes = false;                     ///< The option `--resume`.
+  /// Creates the cluster on hold, so that no singleton ever starts. Null if the cluster exists.
+  std::function<status()> create_cluster = nullptr;
 };
 
 struct restore_report {

@@ -3,6 +3,7 @@
 #include "actors/cluster/metadata/controller.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/shared_settings.hpp"
+#include "runtime/entity/work/held_work.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/node/settings/shared_changes.hpp"
@@ -25,6 +26,7 @@ actor_key founder_key() {
 /// A command `init` that waits for the first view.
 struct init_command {
   init_callback on_done;
+  bool is_on_hold = false;
   time_point deadline = {};
 };
 
@@ -133,7 +135,8 @@ class founder final : public node_actor {
       finish(command, /*is_new=*/false);
       return;
     }
-    commands_.push_back({command.on_done, now() + node().timing.command_timeout()});
+    commands_.push_back(
+        {command.on_done, command.is_on_hold, now() + node().timing.command_timeout()});
     repeat_commands();
   }
 
@@ -161,6 +164,7 @@ class founder final : public node_actor {
     const auto left = commands_.back().deadline - now();
     (void)send_frame<message::InitRequest>({node_id_of(names_.front()), key()}, {}, [&](auto out) {
       out.setMillis(static_cast<std::uint32_t>(left / std::chrono::milliseconds{1}));
+      out.setIsOnHold(commands_.back().is_on_hold);
     });
   }
 
@@ -209,6 +213,7 @@ class founder final : public node_actor {
     const auto left =
         std::min(std::chrono::milliseconds{request.getMillis()}, node().timing.heartbeat_timeout);
     requested_until_ = std::max(requested_until_, now() + left);
+    is_hold_requested_ = request.getIsOnHold();
     if (!was_requested && is_founding()) {
       poll();
       return;
@@ -257,6 +262,8 @@ class founder final : public node_actor {
     // All nodes have prepared: commit, by handing the first view to the local view agent.
     auto first = *node().view();
     first.version = first_view_version(1);
+    if (is_requested() && is_hold_requested_ && node().entity_host)
+      first.hold.work = entities::describe_work_to_hold(*node().entity_host);
     (void)node().send(node().id, make_view_update(node(), encode_view(first), attempt_.id));
   }
 
@@ -396,6 +403,7 @@ class founder final : public node_actor {
   std::deque<init_command> commands_;  ///< In the order of their deadlines.
   std::string obstacle_;               ///< The initiator's last reply to `commands_`.
   time_point requested_until_;  ///< Until then, a command at some node waits for this initiator.
+  bool is_hold_requested_ = false;  ///< True if that command is a restore.
   founding_attempt attempt_;
   bool is_storing_ = false;  ///< True while a proposal is being written to the disk.
 };
@@ -406,8 +414,8 @@ caf::actor spawn_founder(caf::actor_system& system, const node_ptr& node, bool a
   return system.spawn<founder>(node, auto_init);
 }
 
-void init_cluster(const node_context& node, init_callback on_done) {
-  post(node.registry->find(founder_key()), init_command{std::move(on_done)});
+void init_cluster(const node_context& node, init_callback on_done, bool is_on_hold) {
+  post(node.registry->find(founder_key()), init_command{std::move(on_done), is_on_hold});
 }
 
 }  // namespace understudy::metadata

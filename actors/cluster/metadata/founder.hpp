@@ -35,6 +35,7 @@ using init_callback = std::function<void(const result<std::string>&)>;
 
 /// Creates the cluster unless it exists. `on_done` runs on the event loop within two request
 /// timeouts. If the node is starting or stopping, it is destroyed instead. Thread-safe.
-void init_cluster(const node_context& node, init_callback on_done);
+/// With `is_on_hold`, the cluster holds its work from its first view on, and awaits a restore.
+void init_cluster(const node_context& node, init_callback on_done, bool is_on_hold = false);
 
 }  // namespace understudy::metadata

@@ -20,8 +20,8 @@ KEYS = [f"{PREFIX}{number:04}" for number in range(40)]
 PACE = {"limit_s": 5 * PATIENCE_S, "interval_s": 1}
 
 
-def new_cluster():
-    settings = f"[service.orders]\npartitions = {PARTITIONS}\nreplicas = 3\n"
+def new_cluster(keys=""):
+    settings = f"{keys}[service.orders]\npartitions = {PARTITIONS}\nreplicas = 3\n"
     return SecureCluster(PROGRAM, settings, NODES, operator="o" * 63, name="n" * 63, joiners=set())
 
 
@@ -127,12 +127,17 @@ def recover(cluster):
     assert f"recover:orders:{PARTITIONS}" in cluster.output(A)
 
 
+def is_held(cluster):
+    return "holds its effects" in cluster.command("status", code=None)
+
+
 def restore(cluster):
     cluster.kill_all()
-    with new_cluster() as restored:
-        start(restored)
+    with new_cluster("auto_init = false\n") as restored:
+        restored.start(NODES)
+        restored.wait_until("the nodes", lambda: all(restored.overview(node) for node in NODES), **PACE)
         assert "--resume" in restored.command("restore", "--from", cluster.directory / "backup")
-        restored.wait_until("the finding", lambda: "holds its effects" in restored.command("status", code=None), **PACE)
+        restored.wait_until("the finding", lambda: is_held(restored), **PACE)
         assert "has resumed" in restored.command("restore", "--resume")
         check_data(restored)
 

@@ -1,4 +1,6 @@
 // The subcommand `init`, which creates the cluster.
+#include "apps/cli/commands/cluster/init_command.hpp"
+
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/cluster_status.hpp"
 #include "apps/cli/command_table.hpp"
@@ -6,20 +8,25 @@
 
 namespace understudy {
 
+result<std::string> create_listed_cluster(const cluster_config& config, bool is_on_hold) {
+  if (const auto agreed = check_listed_nodes(config); !agreed)
+    return failure{agreed.error().code, "nothing was changed: " + agreed.error().text};
+  const auto* path = is_on_hold ? "/api/v1/init?hold=true" : "/api/v1/init";
+  const auto response = call_first_reachable(config, admin_nodes(config), {"POST", path, ""},
+                                             2 * call_timeout(config));
+  if (!response) return no_response_error(response.error());
+  if ((*response).status != 200) return failure{errc::conflict, explanation_in(*response)};
+  // A node may have started since the first check.
+  if (const auto agreed = check_listed_nodes(config); !agreed) return agreed.error();
+  return explanation_in(*response);
+}
+
 namespace {
 
-/// Creates the cluster unless it exists. Returns exit_ok once the first view is committed.
 int run_init_command(const cluster_config& config) {
-  if (const auto agreed = check_listed_nodes(config); !agreed)
-    return report_failure("nothing was changed: " + agreed.error().text);
-  const auto response = call_first_reachable(
-      config, admin_nodes(config), {"POST", "/api/v1/init", ""}, 2 * call_timeout(config));
-  if (!response) return report_failure(no_response_error(response.error()).text);
-  if ((*response).status != 200) return report_failure(explanation_in(*response));
-  // A node may have started since the first check.
-  if (const auto agreed = check_listed_nodes(config); !agreed)
-    return report_failure(agreed.error().text);
-  print_line("{}", explanation_in(*response));
+  const auto created = create_listed_cluster(config, /*is_on_hold=*/false);
+  if (!created) return report_failure(created.error().text);
+  print_line("{}", *created);
   return exit_ok;
 }
 

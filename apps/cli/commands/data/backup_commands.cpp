@@ -6,6 +6,7 @@
 #include "actors/service_api/responses.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/command_table.hpp"
+#include "apps/cli/commands/cluster/init_command.hpp"
 #include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/common.hpp"
 #include "runtime/core/transport/posix_error.hpp"
@@ -307,8 +308,18 @@ int resume(const cluster_config& config) {
   return exit_ok;
 }
 
-/// `config` is null if and only if `options.verify_only` is set.
-int run_restore_command(const cli_context& context, const cluster_config* config,
+/// Returns the value for restore_options::create_cluster.
+std::function<status()> creator_of(const discovered_cluster& found) {
+  const bool waits_for_init = !found.contact.empty() && found.view->generation() == 0;
+  if (!waits_for_init) return nullptr;
+  return [&found]() -> status {
+    const auto created = create_listed_cluster(found.config, /*is_on_hold=*/true);
+    return created ? status{done{}} : created.error();
+  };
+}
+
+/// `found` is null if and only if `options.verify_only` is set.
+int run_restore_command(const cli_context& context, const discovered_cluster* found,
                         const restore_command_options& options) {
   const auto& application = context.application;
   const auto source = open_backup_file(options.from);
@@ -316,7 +327,8 @@ int run_restore_command(const cli_context& context, const cluster_config* config
   catch_interruptions();
   progress_display progress;
   const backup::restore_options settings{
-      random_attempt_id(), application.services,
+      random_attempt_id(),
+      application.services,
       [&](backup::restore_phase phase, const backup::totals& size) {
         const auto total = (*source).size;
         progress.show(fmt::format("{}: {}{}",
@@ -326,10 +338,13 @@ int run_restore_command(const cli_context& context, const cluster_config* config
                                   describe_size(size),
                                   total ? fmt::format(", {} %", 100 * size.bytes / *total) : ""));
       },
-      options.accepted_schema_change, options.resume};
-  const auto report = options.verify_only
-                          ? backup::verify_backup(*source, settings)
-                          : backup::restore_backup(admin_transport(*config, {}), *source, settings);
+      options.accepted_schema_change,
+      options.resume,
+      found ? creator_of(*found) : nullptr};
+  const auto report =
+      options.verify_only
+          ? backup::verify_backup(*source, settings)
+          : backup::restore_backup(admin_transport(found->config, {}), *source, settings);
   progress.clear();
   if (!report) return report_failure(report.error().text);
   if (options.verify_only)  // A restore checks the programs of the nodes instead.
@@ -353,7 +368,7 @@ int run_restore_command(const cli_context& context, const cluster_config* config
         "warning: the backup was taken without --freeze, and lacks the old cluster's later writes");
   if (!(*report).held_work.empty()) {
     print_line("cluster {} holds {}; once the original cluster is frozen or gone, run:",
-               config->name, (*report).held_work);
+               found->config.name, (*report).held_work);
     print_line("  {}", resume_command_line(context.arguments));
   }
   return exit_ok;
@@ -404,7 +419,7 @@ class restore_command final : public cli_command {
   using cli_command::cli_command;
 
   CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command("restore", "Load a backup into a running, empty cluster");
+    auto* command = parser.add_command("restore", "Load a backup into running, empty nodes");
     command->add_option("--from", options_.from, "The backup file, or - for the standard input");
     command->add_flag("--verify-only", options_.verify_only,
                       "Check and describe the file, without contacting a cluster");
@@ -434,7 +449,7 @@ class restore_command final : public cli_command {
     if (options_.verify_only) return run_restore_command(context(), nullptr, options_);
     return target_.with_cluster([this](const discovered_cluster& found) {
       if (options_.from.empty()) return resume(found.config);
-      return run_restore_command(context(), &found.config, options_);
+      return run_restore_command(context(), &found, options_);
     });
   }
 

@@ -1,6 +1,7 @@
 // Tests backup and restore in the simulated cluster, with every replication pattern.
 #include <understudy/steps.hpp>
 
+#include "actors/cluster/metadata/founder.hpp"
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/work/stored_record.hpp"
@@ -492,7 +493,14 @@ TEST(BackupOfSingletons, OnlyOneClusterRunsThemAndTheirEpochsGrow) {
   source.advance(2s);
   EXPECT_THAT(running, testing::IsEmpty());
 
-  backup_cluster target{{}, program};
+  // The restore creates the new cluster, in which the singleton has then never run.
+  backup_cluster target{{.configure = [](auto& config) { config.auto_init = false; }}, program};
+  auto& founder = target.node("b");
+  founder.call([&] {
+    us::metadata::init_cluster(
+        *founder.context(), [](const auto&) {}, /*is_on_hold=*/true);
+  });
+  EXPECT_FALSE(target.advance_until([&] { return !running.empty(); }, 3s));
   EXPECT_THAT(target.restore_on_hold(*file), HasSubstr("singleton writer"));
   target.advance(2s);
   EXPECT_THAT(running, testing::IsEmpty());
@@ -504,6 +512,12 @@ TEST(BackupOfSingletons, OnlyOneClusterRunsThemAndTheirEpochsGrow) {
   source.advance(10s);
   ASSERT_EQ(source.unfreeze(), "");
   expect_new_epoch(source);
+
+  // A restore into a cluster that `init` has created first stops its singleton.
+  ASSERT_EQ(error_text(source.backup({.freezes = true})), "");
+  backup_cluster created{{}, program};
+  created.restore_on_hold(*file);
+  EXPECT_THAT(running, testing::IsEmpty());
 }
 
 TEST_P(Backup, WithFreezeFailsIfAPartitionHasContinued) {

@@ -282,6 +282,10 @@ def write(program, counter_program, target):
                 files.add(cluster.directory / name, name)
 
 
+def holds_work(cluster):
+    return "--resume" in cluster.run("restore", "--help")  # Release 0.1.0 does not.
+
+
 def start_from(cluster, golden, names, clock_library, age_ms=2 * HOUR_MS):
     """Starts the nodes `age_ms` after `golden` was written. By default, the timers are due, and the late replies have not expired."""
     with tarfile.open(golden) as files:
@@ -292,6 +296,8 @@ def start_from(cluster, golden, names, clock_library, age_ms=2 * HOUR_MS):
                    "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
     cluster.start("abc", env=os.environ | CONTENTS[golden.name].environment | wrong_clock)
     cluster.wait_until_ready()
+    if "a" in names and holds_work(cluster):  # The directories are copies at new addresses.
+        cluster.wait_until("the hold", lambda: "has resumed" in cluster.run("restore", "--config", cluster.config.name, "--resume"))
     return facts["locations"]
 
 
@@ -313,8 +319,7 @@ def test(program, clock_library, golden):
         check(list(cluster.directory.rglob("*.damaged")), [], "the unreadable files")
     with Archive(program) as cluster:
         locations = start_from(cluster, golden, ["backup"], clock_library)
-        holds_work = "--resume" in cluster.run("restore", "--help")  # Release 0.1.0 does not.
-        cluster.command("restore", "--from", "backup", *(["--resume"] if holds_work else []))
+        cluster.command("restore", "--from", "backup", *(["--resume"] if holds_work(cluster) else []))
         check_records(cluster)
         finish(cluster, locations)
         expect_rest(cluster)

@@ -695,9 +695,13 @@ void entity_transaction::commit_cancellations() {
 
 /// Returns a number that is the same if the running timer fires again after a restore, and its
 /// handler again makes the send `staged` at the same position.
+///
+/// A new timer is a repetition only if it is due at the same time. Otherwise it does new work, such
+/// as charging what is unbilled by then, which the outside must not take for a retry.
 std::uint64_t entity_transaction::hash_of_send(const staged_message& staged) const {
-  return key_hash(fmt::format("{}/{}/{}/{}/{}/{}", input_.pending.getNonce(),
-                              &staged - outgoing_.data(), staged.type.getProto().getId(),
+  const auto due_ms = staged.is_timer() ? staged.due_ms : 0;
+  return key_hash(fmt::format("{}/{}/{}/{}/{}/{}/{}", input_.pending.getNonce(),
+                              &staged - outgoing_.data(), staged.type.getProto().getId(), due_ms,
                               entity_.name, staged.name, run_.key));
 }
 
@@ -744,7 +748,7 @@ void entity_transaction::fill(const staged_message& staged,
     sent.setEffectId(fmt::format("{}-{}", environment_.service_name(),
                                  steps_->id_of_send(staged.tag, type, staged.name)));
 
-  // So does that of a timer's effect, by the timer's nonce. A periodic timer passes the nonce on.
+  // So does that of a timer's effect, by the timer's nonce.
   if (staged.is_timer())
     sent.setNonce(has_nonce() ? hash_of_send(staged) : environment_.draw_nonce());
   else if (staged.is_for_effect && !is_in_step && has_nonce())

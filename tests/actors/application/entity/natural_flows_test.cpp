@@ -234,7 +234,7 @@ struct subscriber : us::entity<Order> {
   }
 };
 
-TEST(NaturalEffect, HasTheSameIdIfItsTimerFiresAgainAfterARestore) {
+TEST(NaturalEffect, HasTheSameIdOnlyIfItsTimerFiresAgainAfterARestore) {
   const auto program = [] {
     return us::app{
         .name = "shop",
@@ -255,10 +255,13 @@ TEST(NaturalEffect, HasTheSameIdIfItsTimerFiresAgainAfterARestore) {
   std::set<std::string> second;
   courier::backup_cluster target{{.nodes = 1, .seed = 2, .answer_http = collect_into(second)},
                                  program};
+  target.advance(30s);
   ASSERT_EQ(target.restore(*file), "");
   target.advance(5s);
+
+  // Only the timer of the backup repeats a charge. The timers that it sets are due at new times.
   EXPECT_GE(second.size(), 3U);
-  EXPECT_THAT(second, testing::IsSubsetOf(first));
+  EXPECT_EQ(std::ranges::count_if(second, [&](auto& key) { return first.contains(key); }), 1);
 }
 
 TEST(NaturalEffect, HasARandomPartInItsId) {

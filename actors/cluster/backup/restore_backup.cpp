@@ -28,19 +28,21 @@ constexpr std::size_t batched_bytes_max = 32u << 20;
 /// How much of the file a survey reads between two renewals of the nodes' reservations.
 constexpr std::uint64_t survey_keep_alive_bytes = 16u << 20;
 
-/// Returns the error for a cluster whose `count` is no multiple of the backup's `saved` count.
-failure partition_count_error(const std::string& name, std::uint32_t saved, std::uint32_t count) {
+/// Checks that a cluster's partition `count` is a multiple of the backup's `saved` count.
+status check_partition_count(const std::string& name, std::uint32_t saved, std::uint32_t count) {
+  if (saved != 0 && count % saved == 0) return done{};
   constexpr std::uint32_t listed_max = 4;
   const auto factor_max = partitions_max / std::max(saved, 1u);
   auto counts = std::to_string(saved);
   for (std::uint32_t factor = 2; factor <= std::min(factor_max, listed_max); ++factor)
     counts += fmt::format(", {}", factor * saved);
   if (factor_max > listed_max) counts += fmt::format(", ... {}", factor_max * saved);
-  return {errc::invalid_config,
-          fmt::format(
-              "{0} has {1} partitions in the backup, and {2} in this cluster, which is not "
-              "a multiple: create the cluster with `partitions` in [service.{0}] set to one of {3}",
-              name, saved, count, counts)};
+  return failure{
+      errc::invalid_config,
+      fmt::format(
+          "{0} has {1} partitions in the backup, and {2} in this cluster, which is not "
+          "a multiple: create the cluster with `partitions` in [service.{0}] set to one of {3}",
+          name, saved, count, counts)};
 }
 
 /// Checks that the program assigns the keys of a block to the block's partition.
@@ -67,8 +69,14 @@ status check_ownership(const std::vector<service>& services, const manifest& con
                                           foreign_key_message(owner, *foreign, partition)};
 }
 
-/// Creates the cluster, and waits until each node has learned of that.
-status create_cluster(const transport& nodes, const restore_options& options) {
+/// Creates the cluster for `content`, and waits until each node has learned of that.
+status create_cluster(const transport& nodes, const restore_options& options,
+                      const manifest& content) {
+  // The partition counts of an existing cluster cannot change.
+  for (const auto& [name, count] : options.planned_partitions)
+    if (const auto saved = content.partitions.find(name); saved != content.partitions.end())
+      if (auto fits = check_partition_count(name, saved->second, count); !fits) return fits;
+
   if (auto created = options.create_cluster(); !created) return created;
   const agent_client agents{nodes, options.attempt_id};
   return agents.retry([&]() -> status {
@@ -83,7 +91,7 @@ status create_cluster(const transport& nodes, const restore_options& options) {
 class restore_run {
  public:
   restore_run(const transport& nodes, const byte_source& file, const restore_options& options)
-      : file_(file), options_(options), agents_(nodes, options.attempt_id) {}
+      : nodes_(nodes), file_(file), options_(options), agents_(nodes, options.attempt_id) {}
 
   /// Verifies and writes each block in turn. The partitions reject requests from the manifest until
   /// the end of the file has been verified.
@@ -116,6 +124,8 @@ class restore_run {
   /// Runs the steps 2 and 3, once the file's manifest is known.
   status begin(const manifest& content) {
     content_ = content;
+    if (options_.create_cluster)
+      if (auto created = create_cluster(nodes_, options_, content_); !created) return created;
     const auto is_loaded = check_cluster();
     if (!is_loaded) return is_loaded.error();
 
@@ -176,8 +186,7 @@ class restore_run {
                        "the backup has the service " + name +
                            ", which this cluster lacks or does not replicate"};
       const auto new_count = found->second.partitions;
-      if (count == 0 || new_count % count != 0)
-        return partition_count_error(name, count, new_count);
+      if (auto fits = check_partition_count(name, count, new_count); !fits) return fits.error();
       if (new_count != count) multiplied_[name] = new_count;
     }
 
@@ -373,6 +382,7 @@ class restore_run {
     if (write_count_ % writes_per_keep_alive == 0) agents_.keep_alive();
   }
 
+  const transport& nodes_;
   const byte_source& file_;
   const restore_options& options_;
   agent_client agents_;
@@ -413,8 +423,6 @@ result<restore_report> restore_backup(const transport& nodes, const byte_source&
     if (const auto verified = verify_backup(file, options); !verified)
       return failure{verified.error().code, verified.error().text + "; nothing was changed"};
   }
-  if (options.create_cluster)
-    if (auto created = create_cluster(nodes, options); !created) return created.error();
   return restore_run{nodes, file, options}.run();
 }
 

@@ -35,6 +35,8 @@ struct restore_options {
   bool resumes = false;                     ///< The option `--resume`.
   /// Creates the cluster on hold, so that no singleton ever starts. Null if the cluster exists.
   std::function<status()> create_cluster = nullptr;
+  /// The partition count that each service has after `create_cluster`.
+  std::map<std::string, std::uint32_t> planned_partitions = {};
 };
 
 struct restore_report {

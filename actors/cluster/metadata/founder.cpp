@@ -262,7 +262,8 @@ class founder final : public node_actor {
     // All nodes have prepared: commit, by handing the first view to the local view agent.
     auto first = *node().view();
     first.version = first_view_version(1);
-    if (is_requested() && is_hold_requested_ && node().entity_host)
+    first.hold.is_copy = is_requested() && is_hold_requested_;
+    if (first.hold.is_copy && node().entity_host)
       first.hold.work = entities::describe_work_to_hold(*node().entity_host);
     (void)node().send(node().id, make_view_update(node(), encode_view(first), attempt_.id));
   }

@@ -20,8 +20,8 @@ KEYS = [f"{PREFIX}{number:04}" for number in range(40)]
 PACE = {"limit_s": 5 * PATIENCE_S, "interval_s": 1}
 
 
-def new_cluster(keys=""):
-    settings = f"{keys}[service.orders]\npartitions = {PARTITIONS}\nreplicas = 3\n"
+def new_cluster(keys="", partitions=PARTITIONS):
+    settings = f"{keys}[service.orders]\npartitions = {partitions}\nreplicas = 3\n"
     return SecureCluster(PROGRAM, settings, NODES, operator="o" * 63, name="n" * 63, joiners=set())
 
 
@@ -133,6 +133,11 @@ def is_held(cluster):
 
 def restore(cluster):
     cluster.kill_all()
+    with new_cluster("auto_init = false\n", PARTITIONS - 1) as unfit:
+        unfit.start(NODES)
+        unfit.wait_until("the nodes", lambda: all(unfit.overview(node) for node in NODES), **PACE)
+        assert "not a multiple" in unfit.command("restore", "--from", cluster.directory / "backup", code=1)
+        assert "created" in unfit.command("init"), "the refused restore has left the nodes as they were"
     with new_cluster("auto_init = false\n") as restored:
         restored.start(NODES)
         restored.wait_until("the nodes", lambda: all(restored.overview(node) for node in NODES), **PACE)

@@ -308,11 +308,13 @@ int resume(const cluster_config& config) {
   return exit_ok;
 }
 
-/// Returns the value for restore_options::create_cluster.
-std::function<status()> creator_of(const discovered_cluster& found) {
+/// Lets the restore create the cluster `found`, if its nodes wait for `init`.
+void plan_creation(const discovered_cluster& found, backup::restore_options& settings) {
   const bool waits_for_init = !found.contact.empty() && found.view->generation() == 0;
-  if (!waits_for_init) return nullptr;
-  return [&found]() -> status {
+  if (!waits_for_init) return;
+  for (const auto& each : found.config.services)
+    settings.planned_partitions[each.name] = each.partitions;
+  settings.create_cluster = [&found]() -> status {
     const auto created = create_listed_cluster(found.config, /*is_on_hold=*/true);
     return created ? status{done{}} : created.error();
   };
@@ -326,9 +328,8 @@ int run_restore_command(const cli_context& context, const discovered_cluster* fo
   if (!source) return usage_error(source.error().text);
   catch_interruptions();
   progress_display progress;
-  const backup::restore_options settings{
-      random_attempt_id(),
-      application.services,
+  backup::restore_options settings{
+      random_attempt_id(), application.services,
       [&](backup::restore_phase phase, const backup::totals& size) {
         const auto total = (*source).size;
         progress.show(fmt::format("{}: {}{}",
@@ -338,9 +339,8 @@ int run_restore_command(const cli_context& context, const discovered_cluster* fo
                                   describe_size(size),
                                   total ? fmt::format(", {} %", 100 * size.bytes / *total) : ""));
       },
-      options.accepted_schema_change,
-      options.resume,
-      found ? creator_of(*found) : nullptr};
+      options.accepted_schema_change, options.resume};
+  if (found) plan_creation(*found, settings);
   const auto report =
       options.verify_only
           ? backup::verify_backup(*source, settings)

@@ -42,6 +42,13 @@ std::string describe_former_path(const toml_reader& from, const std::string& key
           "but the node's files are at {4}; to keep them, write {5} = \"{4}\"",
           *location.file, location.line, location.key, absolute_text(current),
           absolute_text(former), key);
+
+  // A release may point the link at another directory, in which the node would then start empty.
+  if (key == "data" && absolute_text(resolve_path(beside_link)) != absolute_text(current))
+    return fmt::format(
+        "{}:{}: {}: this file is a link into another directory, and {} has no data; write the "
+        "absolute path of the node's data directory",
+        *location.file, location.line, location.key, absolute_text(current));
   return {};
 }
 

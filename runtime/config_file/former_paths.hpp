@@ -12,8 +12,9 @@
 namespace understudy {
 
 /// Fails if the users file, or a path of one of the `local` nodes, exists only relative to the
-/// working directory, or to the directory of the link `file`. Skips the keys of `[[node]]` that the
-/// command line has set in `overrides`. Leaves all other errors in `file` to its reader.
+/// working directory, or if a new data directory would depend on the target of a link. Skips the
+/// keys of `[[node]]` that the command line has set in `overrides`. Leaves all other errors in
+/// `file` to its reader.
 status check_former_paths(const std::string& file, const local_nodes& local,
                           const std::map<std::string, std::string>& overrides = {});
 

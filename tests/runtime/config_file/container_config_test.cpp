@@ -90,6 +90,8 @@ TEST_F(ContainerConfig, LinkToTheFileMeansTheSamePaths) {
   fs::create_directories(root / "etc/data");
   fs::create_symlink("../kv.toml", root / "etc/kv.toml");
   EXPECT_EQ(data_through(root / "etc/kv.toml"), root / "data");
+  EXPECT_TRUE(check_former_paths(root / "kv.toml", {"a"}));
+  EXPECT_FALSE(check_former_paths(root / "etc/kv.toml", {"a"})) << "the link may have changed";
   std::ofstream{root / "etc/data/MANIFEST"}.flush();
   EXPECT_FALSE(check_former_paths(root / "etc/kv.toml", {"a"}));
 
@@ -99,6 +101,7 @@ TEST_F(ContainerConfig, LinkToTheFileMeansTheSamePaths) {
   fs::create_symlink("..2027_01_09", root / "pod/..data");
   fs::create_symlink("..data/kv.toml", root / "pod/kv.toml");
   EXPECT_EQ(data_through(root / "pod/kv.toml"), root / "pod/data");
+  EXPECT_TRUE(check_former_paths(root / "pod/kv.toml", {"a"}));
 }
 
 TEST_F(ContainerConfig, DataThatMayBeAMissingVolumeCreatesNoClusterByDefault) {

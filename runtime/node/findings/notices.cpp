@@ -484,7 +484,7 @@ finding work_held(const std::string& work) {
             {work}};
   return {finding_code::work_held,
           {},
-          "the restored cluster holds " + work,
+          "the cluster is restored, or has only new addresses, so it holds " + work,
           "once the original cluster is frozen or gone, run the command restore --resume",
           {work}};
 }

@@ -302,7 +302,7 @@ TEST_P(Backup, ARestoredClusterHoldsItsTimersAndEffectsUntilItIsResumed) {
   EXPECT_EQ(target.state<courier::source>("x").getRings(), 0u);
   EXPECT_EQ(target.state<sink>("y").getCount(), 1u) << "messages stay within the cluster";
   us::simulated_console console{target.world(), us::simulated_config("counter")};
-  EXPECT_THAT(console.status(), HasSubstr("the restored cluster holds its effects and timers"));
+  EXPECT_THAT(console.status(), HasSubstr("so it holds its effects and timers"));
 
   ASSERT_EQ(target.resume(), "");
   target.advance(3s);

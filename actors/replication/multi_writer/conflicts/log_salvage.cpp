@@ -88,11 +88,13 @@ result<std::vector<quarantine>> find_logs(const std::shared_ptr<disk>& storage,
   auto found = list_quarantines(*storage, parent_of(log));
   const auto old_log = std::string{outdated_files_directory} + "/" + log;
   const auto old_directory = parent_of(old_log);
-  if (!found || !storage->list(old_directory)) return found;
+  if (!found) return found;
 
   if (auto finished = finish_quarantine(*storage, old_directory); !finished)
     return finished.error();
-  if (storage->list(old_log))
+  const auto segments = storage->list(old_log);
+  if (!segments) return segments.error();
+  if (!(*segments).empty())
     if (auto moved = quarantine_replica(storage, old_directory, quarantine_state::unexamined);
         !moved)
       return moved.error();

@@ -11,9 +11,10 @@ namespace understudy {
 result<std::string> create_listed_cluster(const cluster_config& config, bool is_on_hold) {
   if (const auto agreed = check_listed_nodes(config); !agreed)
     return failure{agreed.error().code, "nothing was changed: " + agreed.error().text};
-  const auto* path = is_on_hold ? "/api/v1/init?hold=true" : "/api/v1/init";
-  const auto response = call_first_reachable(config, admin_nodes(config), {"POST", path, ""},
-                                             2 * call_timeout(config));
+  http_request request{"POST", "/api/v1/init", ""};
+  if (is_on_hold) request.query.emplace("hold", "true");
+  const auto response =
+      call_first_reachable(config, admin_nodes(config), request, 2 * call_timeout(config));
   if (!response) return no_response_error(response.error());
   if ((*response).status != 200) return failure{errc::conflict, explanation_in(*response)};
   // A node may have started since the first check.

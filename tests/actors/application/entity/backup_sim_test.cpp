@@ -493,14 +493,7 @@ TEST(BackupOfSingletons, OnlyOneClusterRunsThemAndTheirEpochsGrow) {
   source.advance(2s);
   EXPECT_THAT(running, testing::IsEmpty());
 
-  // The restore creates the new cluster, in which the singleton has then never run.
-  backup_cluster target{{.configure = [](auto& config) { config.auto_init = false; }}, program};
-  auto& founder = target.node("b");
-  founder.call([&] {
-    us::metadata::init_cluster(
-        *founder.context(), [](const auto&) {}, /*is_on_hold=*/true);
-  });
-  EXPECT_FALSE(target.advance_until([&] { return !running.empty(); }, 3s));
+  backup_cluster target{{}, program};
   EXPECT_THAT(target.restore_on_hold(*file), HasSubstr("singleton writer"));
   target.advance(2s);
   EXPECT_THAT(running, testing::IsEmpty());
@@ -513,11 +506,17 @@ TEST(BackupOfSingletons, OnlyOneClusterRunsThemAndTheirEpochsGrow) {
   ASSERT_EQ(source.unfreeze(), "");
   expect_new_epoch(source);
 
-  // A restore into a cluster that `init` has created first stops its singleton.
+  // A cluster that a restore creates never starts its singleton.
   ASSERT_EQ(error_text(source.backup({.freezes = true})), "");
-  backup_cluster created{{}, program};
-  created.restore_on_hold(*file);
-  EXPECT_THAT(running, testing::IsEmpty());
+  us::simulated_cluster trial{{.configure = [](auto& config) { config.auto_init = false; }},
+                              program};
+  trial.advance(1s);
+  auto& founder = trial.node("b");
+  const auto ignore = [](const auto&) {};
+  founder.call(
+      [&] { us::metadata::init_cluster(*founder.context(), ignore, /*is_on_hold=*/true); });
+  EXPECT_FALSE(trial.advance_until([&] { return !running.empty(); }, 3s));
+  EXPECT_TRUE(trial.wait_for_leader());
 }
 
 TEST_P(Backup, WithFreezeFailsIfAPartitionHasContinued) {

@@ -370,7 +370,7 @@ TEST(MorePartitions, TablesFanOutsAndBroadcastsContinue) {
   });
   // The procedures of a table run one after another, so most of these are still queued at the
   // freeze.
-  constexpr std::uint64_t posts = 30;
+  constexpr std::uint64_t posts = 60;
   for (std::uint64_t i = 0; i < posts; ++i) (void)change("cleared", operation::FAN_OUT, i);
   ASSERT_TRUE(change("cleared", operation::CLEAR).wait().done());
   const auto file = frozen_backup_of(old);

@@ -241,6 +241,35 @@ class Creation(unittest.TestCase):
                     each["code"] == "foreign_node" for each in (cluster.overview(node) or {}).get("findings", ())))
             cluster.wait_until("the value on b", lambda: cluster.redis("GET", "x", node="b") == b"1")
 
+    def test_the_writes_of_an_outdated_directory_are_replayed(self):
+        with ManualCluster(LEADER_LEADER) as cluster:
+            cluster.start("abc")
+            cluster.init()
+            self.assertEqual(cluster.redis("INCRBY", "n", 100, node="c"), ":100")
+            cluster.wait_until("the increment", lambda: cluster.redis("GET", "n") == b"100")
+            cluster.kill("a")
+            cluster.kill("b")
+            self.assertEqual(cluster.redis("INCRBY", "n", 7, node="c"), ":107")
+            cluster.kill("c")
+            cluster.unmount("c")
+            cluster.start("abc")
+            cluster.wait_until_settled()
+            cluster.wait_until_named("c")
+            cluster.kill("c")
+            cluster.mount("c")
+            cluster.start("c")
+            self.assertEqual(cluster.processes.pop("c").wait(LIMIT_S), 1)
+            self.assertIn("into a new folder _outdated", cluster.output("c"))
+
+            files = list((cluster.directory / "c").iterdir())
+            (folder := cluster.directory / "c/_outdated").mkdir()
+            for each in files:
+                each.rename(folder / each.name)
+            cluster.start("c")
+            cluster.wait_until("the salvage", lambda: "salvaged the outdated log" in cluster.output("c"))
+            self.assertIn("1 replayed, 0 failed", cluster.command("losses --data c --replay --overwrite"))
+            cluster.wait_until("the replayed increment", lambda: cluster.redis("GET", "n") == b"107")
+
     def test_an_abandoned_directory_is_refused(self):
         with ManualCluster(LEADER_LEADER + TINY_LOG) as cluster:
             def write_on_b(amount):

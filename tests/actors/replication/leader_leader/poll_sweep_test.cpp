@@ -37,7 +37,7 @@ merges::poll_value poll_at(simulated_cluster& cluster, const std::string& node) 
   return call.done() ? merges::read_poll(call.reply()) : merges::poll_value{};
 }
 
-/// Returns the labels of the votes in the loss journals of all nodes.
+/// Returns the labels of the votes in the loss journals of all nodes. A removal has none.
 std::vector<std::string> lost_labels(simulated_cluster& cluster) {
   std::vector<std::string> labels;
   const auto add_label = [&](const loss& item) {
@@ -51,7 +51,7 @@ std::vector<std::string> lost_labels(simulated_cluster& cluster) {
   return labels;
 }
 
-TEST(PollLosses, AreOnlyTheOverwrittenLabels) {
+TEST(PollLosses, AreOnlyTheOverwrittenLabelsAndTheUndoneRemovals) {
   simulated_cluster cluster{leaders(3, test_seed()), poll_service};
   ASSERT_TRUE(all_lead(cluster));
   const auto vote = [&](const char* node, const char* name, int amount, const char* label = "") {
@@ -74,7 +74,7 @@ TEST(PollLosses, AreOnlyTheOverwrittenLabels) {
   ASSERT_TRUE(agree(cluster));
   EXPECT_EQ(merges::describe_poll(poll_at(cluster, "c")), "juice=2 milk=2 tea=6(white) ");
   cluster.advance(5s);
-  EXPECT_EQ(lost_labels(cluster), std::vector<std::string>{"green"});
+  EXPECT_EQ(lost_labels(cluster), (std::vector<std::string>{"green", ""}));
 }
 
 TEST(PollLosses, OmitALabelThatOutlivesItsRemovedRival) {
@@ -90,7 +90,7 @@ TEST(PollLosses, OmitALabelThatOutlivesItsRemovedRival) {
   ASSERT_TRUE(agree(cluster));
   EXPECT_EQ(merges::describe_poll(poll_at(cluster, "c")), "tea=0(green) ");
   cluster.advance(5s);
-  EXPECT_EQ(lost_labels(cluster), std::vector<std::string>{});
+  EXPECT_EQ(lost_labels(cluster), std::vector<std::string>{""}) << "only the undone removal";
 }
 
 void count_votes_under_faults(const cluster_options& options) {

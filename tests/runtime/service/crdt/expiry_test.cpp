@@ -195,7 +195,7 @@ TEST_F(Expiry, RenewalKeepsAConcurrentValue) {
   EXPECT_EQ(merged(), "book for 900");
   now_ms_ += 700;
   EXPECT_EQ(merged(), "book for 200");
-  for (const auto& each : conflicts_) EXPECT_THAT(each, testing::IsEmpty());
+  EXPECT_THAT(conflicts_[1], testing::SizeIs(1)) << "the value might have overridden the renewal";
 }
 
 /// Returns a sweep of a replica that has last heard from its peer at the time 1.

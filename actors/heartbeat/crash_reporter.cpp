@@ -167,15 +167,27 @@ class crash_reporter final : public node_actor {
         });
   }
 
+  struct parked_handler {
+    const crash_record* crash;  ///< The handler's own, although a later one may have parked it.
+    active_pause pause;
+  };
+
   /// Returns the widest pause of each parked handler, and the latest among equally wide ones.
-  static std::map<std::string, active_pause> widest_pauses(const std::vector<crash_pause>& pauses,
-                                                           time_point now, retry_turn turn) {
-    std::map<std::string, active_pause> widest;
+  static std::map<std::string, parked_handler> widest_pauses(const std::vector<crash_pause>& pauses,
+                                                             time_point now, retry_turn turn) {
+    std::map<std::string, parked_handler> widest;
+    std::map<std::string, const crash_record*> latest_crashes;
     for (const auto& each : pauses) {
-      const auto state = state_of(each, now, turn);
-      if (!state) continue;
-      auto& shown = widest.try_emplace(each.crash.handler, *state).first->second;
-      if (state->scope >= shown.scope) shown = *state;
+      latest_crashes[each.crash.handler] = &each.crash;
+      for (const auto& handler : each.handlers) {
+        const auto state = state_of(each, handler, now, turn);
+        if (!state) continue;
+        // A parked key is reported once, for the handler that it has crashed.
+        if (state->scope == pause_scope::key && handler != each.crash.handler) continue;
+        const parked_handler found{latest_crashes.at(handler), *state};
+        auto& shown = widest.try_emplace(handler, found).first->second;
+        if (state->scope >= shown.pause.scope) shown = found;
+      }
     }
     return widest;
   }
@@ -185,9 +197,9 @@ class crash_reporter final : public node_actor {
     const auto pauses = ledger().pauses();
     std::map<std::string, std::uint64_t> parked;
     std::vector<finding> notices;
-    for (const auto& [handler, pause] : widest_pauses(*pauses, now(), retry_turn_of(node()))) {
-      notices.push_back(finding_of(pause));
-      parked[handler] = pause.cause->crash.incarnation;
+    for (const auto& [handler, found] : widest_pauses(*pauses, now(), retry_turn_of(node()))) {
+      notices.push_back(finding_of(*found.crash, found.pause));
+      parked[handler] = found.crash->incarnation;
       if (parked_handlers_[handler] != parked[handler]) log_sentence(notices.back().reason);
     }
 
@@ -201,8 +213,7 @@ class crash_reporter final : public node_actor {
     schedule_expiry();
   }
 
-  finding finding_of(const active_pause& pause) const {
-    const auto& crash = pause.cause->crash;
+  finding finding_of(const crash_record& crash, const active_pause& pause) const {
     const findings::handler_run run{crash.handler, escape_key(crash.subject.shown_key())};
     return findings::handler_parked({node().name_of(crash.node)}, run,
                                     describe_crash_cause(crash.cause), describe_scope(pause));

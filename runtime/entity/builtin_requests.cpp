@@ -490,9 +490,10 @@ bool is_read(const hosted_service& owner, message::Invoke::Reader request) {
 /// is parked.
 request_class classify_call(const hosted_service& owner, message::Invoke::Reader request) {
   const auto key = text_of(request.getKey());
-  if (request.getCancels()) return {intern_handler_label("cancellation of " + owner.name()), key};
-  if (request.hasResume() || request.getFindsFirstAttempt()) return {.key = key};
   const auto* entity = owner.find(request.getEntity().cStr());
+  if (entity != nullptr && request.getCancels())
+    return {intern_handler_label("cancellation of " + entity->name + " of " + owner.name()), key};
+  if (request.hasResume() || request.getFindsFirstAttempt()) return {.key = key};
   if (entity != nullptr && entity->read_check && request.getType() == 0)
     return {entity->read_check->label, key};
   const auto* handler = entity == nullptr ? nullptr : entity->find(request.getType());

@@ -57,7 +57,7 @@ std::string bug_drill::describe_crashes() const {
   const auto node = site_.world.node(*name).context();
   const auto pauses = node->crashes->pauses();
   std::string text;
-  for (const auto& [crash, scope, is_evidence, is_repeat, length, key_end] : *pauses)
+  for (const auto& [crash, scope, handlers, is_evidence, is_repeat, length, key_end] : *pauses)
     text += fmt::format("\n{} ms: {} on {}, key {}, caller {:x}: scope {} for {} s",
                         (crash.at - pauses->front().crash.at) / 1ms, crash.handler,
                         node->name_of(crash.node), crash.subject.shown_key(),

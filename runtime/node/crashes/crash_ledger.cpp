@@ -33,11 +33,13 @@ bool awaits_resume(const crash_record& crash) {
   return is_of_earlier_version && is_of_task && !crash.is_resumed;
 }
 
-/// Adds the handlers that have crashed after `limit`, or that await a resume, to `handlers`.
-void add_recent_handlers(std::span<const crash_record> crashes, time_point limit,
-                         std::set<std::string>& handlers) {
+using class_names = std::set<std::string, std::less<>>;
+
+/// Adds the classes that have crashed after `limit`, or that await a resume, to `classes`.
+void add_recent_classes(std::span<const crash_record> crashes, time_point limit,
+                        class_names& classes) {
   for (const auto& each : crashes)
-    if (each.at > limit || awaits_resume(each)) handlers.insert(each.handler);
+    if (each.at > limit || awaits_resume(each)) classes.emplace(class_of_handler(each.handler));
 }
 
 /// Merges another report of the same crash into `known`. Returns true if that has changed.
@@ -69,16 +71,16 @@ void crash_ledger::start(release_id own, time_point now) {
 bool crash_ledger::add(std::span<const crash_record> crashes, time_point now) {
   const std::lock_guard lock{mutex_};
   auto next = crashes_of(*pauses_);
-  std::set<std::string> recent_handlers;
-  add_recent_handlers(next, now - crash_age_max, recent_handlers);
-  add_recent_handlers(crashes, now - crash_age_max, recent_handlers);
+  class_names recent_classes;
+  add_recent_classes(next, now - crash_age_max, recent_classes);
+  add_recent_classes(crashes, now - crash_age_max, recent_classes);
 
   bool has_changed = false;
   std::vector<const crash_record*> added;
   for (const auto& each : crashes) {
     if (auto* known = find_same(next, each)) {
       has_changed |= merge_report(*known, each);
-    } else if (recent_handlers.contains(each.handler)) {
+    } else if (recent_classes.contains(class_of_handler(each.handler))) {
       next.push_back(each);
       added.push_back(&each);
     }
@@ -104,12 +106,13 @@ bool crash_ledger::expire(time_point now) {
   const std::lock_guard lock{mutex_};
   auto next = crashes_of(*pauses_);
 
-  // Each pause depends on the earlier ones, so the crashes of a handler are dropped together. They
+  // Each pause depends on the earlier ones, so the crashes of a class are dropped together. They
   // stay for longer than add() accepts them, or a peer could report them again right afterwards.
-  std::set<std::string> recent_handlers;
-  add_recent_handlers(next, now - crash_age_max - pause_length_min, recent_handlers);
-  const auto dropped = std::erase_if(
-      next, [&](const crash_record& each) { return !recent_handlers.contains(each.handler); });
+  class_names recent_classes;
+  add_recent_classes(next, now - crash_age_max - pause_length_min, recent_classes);
+  const auto dropped = std::erase_if(next, [&](const crash_record& each) {
+    return !recent_classes.contains(class_of_handler(each.handler));
+  });
   publish(next, now);
   return dropped > 0;
 }

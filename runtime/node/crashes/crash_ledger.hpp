@@ -38,7 +38,7 @@ class crash_ledger {
   time_point started_at() const { return started_at_; }
 
   /// Merges `crashes` into the ledger. Returns false if the ledger has learned nothing. An old
-  /// crash counts only together with a recent one of its handler, so pass all crashes of a report
+  /// crash counts only together with a recent one of its class, so pass all crashes of a report
   /// at once.
   bool add(std::span<const crash_record> crashes, time_point now);
   /// Drops the crashes that no pause can depend on any longer. Returns true if there were any.

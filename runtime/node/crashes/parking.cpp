@@ -19,10 +19,11 @@ std::optional<parked_work> check_pauses(const node_context& node, const running_
   if (!found) return std::nullopt;
   // The text omits the key of the crash, which may belong to another user.
   const auto& crash = found->cause->crash;
+  const auto parked = is_crash_of(crash, work.handler) ? "is" : fmt::format("{} is", work.handler);
   return parked_work{message::Reason::PARKED,
-                     fmt::format("the handler {} has crashed node {} ({}), and is parked {}",
-                                 work.handler, node.name_of(crash.node),
-                                 describe_crash_cause(crash.cause), describe_scope(*found)),
+                     fmt::format("the handler {} has crashed node {} ({}), and {} parked {}",
+                                 crash.handler, node.name_of(crash.node),
+                                 describe_crash_cause(crash.cause), parked, describe_scope(*found)),
                      found->until - now};
 }
 
@@ -98,7 +99,8 @@ std::optional<parked_work> check_blocked_peers(const node_context& node, const r
                                                std::vector<blocking_handler> blocking) {
   const auto pauses = node.crashes->pauses();
   std::erase_if(blocking, [&](const blocking_handler& each) {
-    return each.node == node.id || each.handler != work.handler || !is_suspect(node, each, *pauses);
+    const bool is_related = class_of_handler(each.handler) == class_of_handler(work.handler);
+    return each.node == node.id || !is_related || !is_suspect(node, each, *pauses);
   });
   if (blocking.empty()) return std::nullopt;
 
@@ -107,7 +109,7 @@ std::optional<parked_work> check_blocked_peers(const node_context& node, const r
   const auto release = node.crashes->release();
   std::vector<crash_record> crashes;
   for (const auto& each : *pauses)
-    if (is_crash_of(each.crash, work.handler)) crashes.push_back(each.crash);
+    if (is_crash_in_class_of(each.crash, work.handler)) crashes.push_back(each.crash);
   for (const auto& each : blocking)
     crashes.push_back({.node = each.node,
                        .handler = each.handler,
@@ -115,9 +117,10 @@ std::optional<parked_work> check_blocked_peers(const node_context& node, const r
                        .at = now,
                        .release = release});
   if (!find_pause(derive_pauses(crashes, release), work, now, retry_turn{})) return std::nullopt;
-  return parked_work{message::Reason::OVERLOADED,
-                     fmt::format("the handler {} is blocking node {}, and might block node {} too",
-                                 work.handler, node.name_of(blocking.front().node), node.name)};
+  return parked_work{
+      message::Reason::OVERLOADED,
+      fmt::format("the handler {} is blocking node {}, and might block node {} too",
+                  blocking.front().handler, node.name_of(blocking.front().node), node.name)};
 }
 
 }  // namespace
@@ -178,8 +181,9 @@ std::optional<duration> time_until_next_retry(const node_context& node) {
   const auto pauses = node.crashes->pauses();
   std::optional<duration> shortest;
   for (const auto& each : *pauses)
-    if (const auto state = state_of(each, now, turn))
-      shortest = std::min(shortest.value_or(duration::max()), state->until - now);
+    for (const auto& handler : each.handlers)
+      if (const auto state = state_of(each, handler, now, turn))
+        shortest = std::min(shortest.value_or(duration::max()), state->until - now);
   return shortest;
 }
 

@@ -16,13 +16,13 @@ using namespace std::chrono_literals;
 
 constexpr release_id own_release{7};
 
-/// A ledger to which a test adds the crashes of the handler "Add".
+/// A ledger to which a test adds the crashes of `handler`.
 struct CrashRules : testing::Test {
   CrashRules() { ledger.start(own_release, {}); }
 
-  static running_work work_of(std::string_view key, const char* user) {
-    if (key.empty()) return running_work::without_key("Add");
-    return running_work::of_request("Add", key, sender_id_of(user, {}));
+  running_work work_of(std::string_view key, const char* user) const {
+    if (key.empty()) return running_work::without_key(handler);
+    return running_work::of_request(handler, key, sender_id_of(user, {}));
   }
   crash_record record_of(const running_work& work, release_id release = own_release) {
     return {.node = node_id_of("a"),
@@ -42,6 +42,28 @@ struct CrashRules : testing::Test {
     return found ? (found->until - now) / 1s : 0;
   }
 
+  /// Selects one of the handlers of an entity.
+  void select(std::size_t number) {
+    handler = intern_handler_label("Op" + std::to_string(number) + " to cart of shop");
+  }
+  /// Calls the first `count` handlers in turn for `length`, with new keys. Each run crashes.
+  /// Returns the numbers of the handlers that have crashed, in order.
+  std::vector<std::size_t> call_in_turn(std::size_t count, const std::vector<const char*>& users,
+                                        duration length) {
+    std::vector<std::size_t> crashed;
+    for (const auto end = now + length; now < end; now += 5s)
+      for (const auto* user : users)
+        for (std::size_t number = 0; number < count; ++number) {
+          select(number);
+          const auto key = std::to_string(crash_count);
+          if (parked_s(key, user) > 0) continue;
+          crash(key, user);
+          crashed.push_back(number);
+        }
+    return crashed;
+  }
+
+  const char* handler = "Add";
   crash_ledger ledger;
   time_point now{1h};
   std::uint64_t crash_count = 0;
@@ -144,6 +166,68 @@ TEST_F(CrashRules, AllowTwentyCrashesInAnHourWithAnyNumberOfKeysAndCallers) {
       now += 1h;
       ledger.expire(now);
     }
+}
+
+TEST(HandlerClass, IsTheEntityTheEffectTheActorOrTheService) {
+  for (const auto* each :
+       {"Bid to lot of house", "read of lot of house", "cancellation of lot of house",
+        "steps and cancellations of lot of house"})
+    EXPECT_EQ(class_of_handler(each), "lot of house");
+  for (const auto* each : {"Add of house", "keys of Add of house", "partition_by of house"})
+    EXPECT_EQ(class_of_handler(each), "house");
+  EXPECT_EQ(class_of_handler("Resize to thumbnailer"), "thumbnailer");
+  for (const auto* each : {"authenticate", "actor lines", "the request of an operator to house",
+                           "dead-letters replay of house"})
+    EXPECT_EQ(class_of_handler(each), each);
+}
+
+TEST_F(CrashRules, ParkAKeyForAllHandlersOfItsClassAndNothingElseThatHasNotCrashed) {
+  select(0);
+  crash("x");
+  crash("y");
+  crash("z", "bob");
+  select(1);
+  EXPECT_EQ(parked_s("x", "eve"), 90);
+  EXPECT_EQ(parked_s("w"), 0);
+  handler = "Op0 to order of shop";
+  EXPECT_EQ(parked_s("x"), 0);
+}
+
+TEST_F(CrashRules, ParkTheContentOfARequestOnlyForItsHandler) {
+  add(record_of(running_work::of_content("Reset to display", {}, {})));
+  const auto is_parked = [this](const char* label) {
+    return find_pause(*ledger.pauses(), running_work::of_content(label, {}, {}), now, {})
+        .has_value();
+  };
+  EXPECT_TRUE(is_parked("Reset to display"));
+  EXPECT_FALSE(is_parked("Ask to display"));
+}
+
+TEST_F(CrashRules, DoNotCountCodeWithoutAKeyAgainstItsClass) {
+  handler = "periodic task of shop";
+  crash("");
+  handler = "Add of shop";
+  crash("x");
+  EXPECT_EQ(parked_s("y"), 0);
+}
+
+TEST_F(CrashRules, ChargeOneProcessForEachHandlerThatSharesABug) {
+  EXPECT_EQ(call_in_turn(8, {"ann"}, 55s).size(), 8u);
+  EXPECT_EQ(parked_s("new", "bob"), 0) << "one caller parks only itself";
+  EXPECT_EQ(call_in_turn(8, {"bob", "eve"}, 5s).size(), 1u);
+}
+
+TEST_F(CrashRules, RotateTheRetriesAmongTheHandlersThatShareABug) {
+  call_in_turn(4, {"ann"}, 1min);
+  EXPECT_EQ(call_in_turn(4, {"ann"}, 1h), (std::vector<std::size_t>{0, 1, 2, 3, 0, 1, 2}));
+}
+
+TEST_F(CrashRules, ReleaseAHandlerThatHasPassedItsRetry) {
+  select(7);
+  crash("chance");
+  call_in_turn(2, {"ann"}, 2min);
+  select(7);
+  EXPECT_EQ(parked_s("new"), 0);
 }
 
 TEST_F(CrashRules, DoNotDependOnTheOrderOrTheAgeOfTheReports) {

@@ -150,6 +150,7 @@ void expect_all_work_after_fix(faulty_cluster& cluster, placement where, const b
   const bool counts_runs =
       planted.kind.started_by == trigger::item && planted.kind.receiver == "gadget";
   if (!counts_runs || !where.has_one_leader() || planted.kind.name == "effect") return;
+  resume_parked(cluster.node("a"));  // The key of a dead letter may still be parked.
   drill.run_for(2s);
   for (unsigned i = 0; i < std::min(planted.items, 30u); ++i) {
     const auto key = fmt::format("item{}", i);

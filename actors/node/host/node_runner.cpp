@@ -32,6 +32,7 @@
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/net/http/http_server.hpp"
 #include "runtime/live/net/join/join_client.hpp"
+#include "runtime/live/posix/live_crash_recorder.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/settings/node_settings.hpp"
@@ -196,8 +197,9 @@ class app_assembly final : public node_assembly {
         local_.name,
         embedding ? make_record_memory_probe(limit) : make_live_memory_probe(limit, process_nodes));
     // The limit of an embedded node says nothing about the rest of its process.
-    options.process_memory =
-        make_memory_gauge(embedding ? available_memory() : limit * process_nodes);
+    const auto process_limit = embedding ? available_memory() : limit * process_nodes;
+    options.process_memory = make_memory_gauge(process_limit);
+    live_crash_recorder::set_memory_limit(process_limit);
     return done{};
   }
 

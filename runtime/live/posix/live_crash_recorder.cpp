@@ -5,6 +5,7 @@
 
 #include <csignal>
 #include <cstdlib>
+#include <ctime>
 #include <fcntl.h>
 #include <poll.h>
 #include <unistd.h>
@@ -14,10 +15,8 @@ namespace understudy {
 
 namespace {
 
-/// The time for the log of a crash, both without progress and in CPU time. The standard error
-/// stream may be blocked, and the printer of the stack may wait for a lock that the crashed code
-/// holds.
-constexpr unsigned crash_log_seconds_max = 3;
+/// The time from a crash to the end of the process, even if the disk or the log is blocked.
+constexpr int crash_seconds_max = 10;
 
 struct fatal_signal {
   int number;
@@ -40,6 +39,56 @@ std::atomic<pid_t> recording_process{0};
 std::atomic<crash_recorder*> recorder_of_caf_workers{nullptr};
 constinit thread_local bool is_caf_worker = false;
 
+std::atomic<std::uint64_t> memory_limit_of_process{UINT64_MAX};
+
+/// Lets the fatal signals reach the calling thread, whatever mask it has inherited. The kernel
+/// skips the handler of a fault that is blocked.
+void unblock_fatal_signals() {
+  sigset_t all;
+  ::sigemptyset(&all);
+  for (const auto& each : fatal_signals) ::sigaddset(&all, each.number);
+  ::pthread_sigmask(SIG_UNBLOCK, &all, nullptr);
+}
+
+/// The timer that ends a crashed process after crash_seconds_max. It sends SIGABRT, because all
+/// signals but the fatal ones belong to the node's signal queue, or to the program.
+class crash_deadline {
+ public:
+  /// Call before any crash, because timer_create() is not async-signal-safe.
+  void create() {
+    sigevent event{};
+    event.sigev_notify = SIGEV_SIGNAL;
+    event.sigev_signo = SIGABRT;
+    event.sigev_value.sival_ptr = this;
+    if (::timer_create(CLOCK_MONOTONIC, &event, &timer_) == 0) phase_ = phase::created;
+  }
+  /// Starts the timer, unless an earlier crash has done that.
+  void start() {
+    auto expected = phase::created;
+    if (!phase_.compare_exchange_strong(expected, phase::started)) return;
+    unblock_fatal_signals();  // The caller may be handling a SIGABRT, and be the only thread.
+    set(crash_seconds_max);
+  }
+  void cancel() {
+    if (phase_ == phase::started) set(0);
+  }
+  bool has_sent(const siginfo_t& signal) const {
+    return signal.si_code == SI_TIMER && signal.si_value.sival_ptr == this;
+  }
+
+ private:
+  enum class phase { missing, created, started };
+
+  void set(int seconds) {
+    const itimerspec once{.it_interval = {}, .it_value = {seconds, 0}};
+    ::timer_settime(timer_, 0, &once, nullptr);
+  }
+
+  std::atomic<phase> phase_{phase::missing};
+  timer_t timer_ = {};
+};
+constinit crash_deadline end_of_crash;
+
 /// Records the running handler of this thread as the cause of the crash, and returns its label.
 /// Returns null if the thread runs no code of the application. Async-signal-safe.
 const char* blame_this_thread(crash_cause cause) {
@@ -54,82 +103,55 @@ const char* blame_this_thread(crash_cause cause) {
   }
   if (recorder == nullptr || work->handler == nullptr) return nullptr;
 
+  end_of_crash.start();
   recorder->record(*work, cause);
   recorder->await_peers();
   return work->handler;
 }
 
-/// The CPU time of the thread that logs a crash, in milliseconds.
-struct crash_log_progress {
-  std::int64_t read() const {
-    timespec time{};
-    ::clock_gettime(clock, &time);
-    return time.tv_sec * 1000 + time.tv_nsec / 1'000'000;
-  }
-
-  clockid_t clock = {};
-  std::int64_t at_start = 0;
-  std::int64_t at_last_alarm = 0;
-} log_progress;
-
-/// Ends the process, unless the log of its crash is only slow because the machine is busy.
-void on_crash_log_alarm(int) {
-  const auto used = log_progress.read();
-  // This handler itself takes far less than a millisecond.
-  const bool is_working = used > std::exchange(log_progress.at_last_alarm, used) + 1;
-  if (!is_working || used - log_progress.at_start > crash_log_seconds_max * 1000)
-    std::_Exit(128 + SIGABRT);
-  ::alarm(crash_log_seconds_max);
-}
-
-/// Ends the process if the calling thread exceeds crash_log_seconds_max.
-void limit_time_of_log() {
-  ::pthread_getcpuclockid(::pthread_self(), &log_progress.clock);
-  log_progress.at_start = log_progress.read();
-  log_progress.at_last_alarm = log_progress.at_start;
-
-  // A handler is needed, because process 1 of a container ignores the signals that have none.
-  std::signal(SIGALRM, on_crash_log_alarm);
-  sigset_t alarm_signal;
-  ::sigemptyset(&alarm_signal);
-  ::sigaddset(&alarm_signal, SIGALRM);
-  ::pthread_sigmask(SIG_UNBLOCK, &alarm_signal, nullptr);
-  ::alarm(crash_log_seconds_max);
-}
-
-/// Logs the node's last words, and then the stack, whose printer may crash too. `handler` may be
-/// null.
+/// Logs the node's last words and the stack. `handler` may be null.
 void log_crash(const char* handler, crash_cause signal, const ucontext_t& interrupted) {
   static std::atomic<pid_t> logging_thread{0};
   if (pid_t first = 0; !logging_thread.compare_exchange_strong(first, ::gettid())) {
     // Another thread must not end the process in the middle of the first one's log.
-    if (first != ::gettid()) ::poll(nullptr, 0, /*timeout=*/crash_log_seconds_max * 1000);
+    if (first != ::gettid()) ::poll(nullptr, 0, /*timeout=*/crash_seconds_max * 1000);
     return;
   }
+  print_crash({handler, describe_crash_cause(signal), interrupted, memory_limit_of_process});
+}
 
-  limit_time_of_log();
-  if (handler != nullptr)
-    write_to_stderr({"the process is crashing in the handler: ", handler, "\n"});
-  write_to_stderr({"fatal signal ", describe_crash_cause(signal), ", with this stack:\n"});
-  print_stack_of_signal(interrupted);
-  ::alarm(0);  // A core dump or the report of a sanitizer may take long.
+/// Passes a signal on to its previous handler, so that core dumps and sanitizers still work.
+void pass_on(const struct fatal_signal& received, bool is_hardware_fault) {
+  // A hardware fault repeats when the signal handler returns. A breakpoint is the exception,
+  // because x86 continues behind it.
+  const bool repeats = is_hardware_fault && received.number != SIGTRAP;
+  const auto previous = received.previous.sa_handler;
+  if (previous != SIG_DFL && previous != SIG_IGN) {
+    end_of_crash.cancel();  // The report of a sanitizer may take long.
+    ::sigaction(received.number, &received.previous, nullptr);
+  } else if (::getpid() == 1 && !repeats) {
+    // Process 1 of a container ignores the signals that it raises, unless they have a handler.
+    std::_Exit(128 + received.number);
+  } else {
+    // The process must end even if its parent has ignored the signal.
+    std::signal(received.number, SIG_DFL);
+  }
+  if (!repeats) ::raise(received.number);
 }
 
 void on_fatal_signal(int number, siginfo_t* info, void* context) {
+  if (end_of_crash.has_sent(*info)) std::_Exit(128 + SIGABRT);
+
   const auto& received = *std::ranges::find(fatal_signals, number, &fatal_signal::number);
   const bool is_hardware_fault = info->si_code > 0;
   if (recording_process == ::getpid()) {
+    end_of_crash.start();
     // A signal from another process says nothing about the handler that it happens to interrupt.
     const bool is_own_fault = is_hardware_fault || info->si_pid == ::getpid();
     log_crash(is_own_fault ? blame_this_thread(received.cause) : nullptr, received.cause,
               *static_cast<const ucontext_t*>(context));
   }
-
-  // Pass the signal on, so that core dumps and sanitizers still work.
-  ::sigaction(number, &received.previous, nullptr);
-  // A hardware fault repeats when this handler returns, and then reaches the previous handler.
-  // A breakpoint is the exception, because x86 continues behind it.
-  if (!is_hardware_fault || number == SIGTRAP) ::raise(number);
+  pass_on(received, is_hardware_fault);
 }
 
 /// Makes the thread's exit() a crash before it runs the destructors of static objects, which may
@@ -152,6 +174,8 @@ void on_process_exit() {
 
 bool install_crash_handlers() {
   recording_process = ::getpid();
+  end_of_crash.create();
+  unblock_fatal_signals();
   struct sigaction action {};
   action.sa_sigaction = on_fatal_signal;
   action.sa_flags = SA_SIGINFO | SA_ONSTACK;
@@ -183,6 +207,7 @@ class signal_stack {
 
 void prepare_thread_for_crash() {
   struct thread_guards {
+    thread_guards() { unblock_fatal_signals(); }
     signal_stack stack;
     exit_detector exit;
   };
@@ -208,6 +233,10 @@ live_crash_recorder::~live_crash_recorder() {
 
 void live_crash_recorder::log_crashes() {
   [[maybe_unused]] static const bool is_installed = install_crash_handlers();
+}
+
+void live_crash_recorder::set_memory_limit(std::uint64_t bytes) {
+  memory_limit_of_process = bytes;
 }
 
 void live_crash_recorder::watch_caf_worker() {

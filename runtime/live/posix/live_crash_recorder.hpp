@@ -6,6 +6,7 @@
 /// the file and leaves it here, where the thread of the busy heartbeats finds and announces it. The
 /// handler waits for that, but not for long, because the crashed thread may hold a lock that the
 /// other thread needs. It then passes the signal on, so core dumps and sanitizers still work.
+/// A timer ends the process if any of this blocks.
 
 #include "runtime/live/posix/stall_detector.hpp"
 #include "runtime/node/crashes/crash_record.hpp"
@@ -30,6 +31,8 @@ class live_crash_recorder final : public crash_recorder {
 
   /// Makes the process log its crashes from now on, although it has no node yet.
   static void log_crashes();
+  /// Sets the resident size that the process must not exceed while it logs a crash.
+  static void set_memory_limit(std::uint64_t bytes);
   /// Makes a crash of the calling thread outside any scope count against work_of_caf_actors. Call
   /// on each thread of CAF's scheduler.
   static void watch_caf_worker();

@@ -7,10 +7,19 @@
 #include <link.h>
 #include <unwind.h>
 
+#include <algorithm>
 #include <array>
 #include <charconv>
+#include <csignal>
+#include <cstdlib>
+#include <fcntl.h>
 #include <span>
 #include <string>
+#include <string_view>
+#include <sys/auxv.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include UNDERSTUDY_BACKTRACE_HEADER
@@ -23,6 +32,21 @@ namespace {
 constexpr unsigned stack_frames_max = 48;
 /// The names of templates can fill pages.
 constexpr std::size_t function_name_bytes_max = 300;
+
+/// The time for one frame. The standard error stream may be blocked, and the printer may wait for a
+/// lock that the crashed code holds.
+constexpr unsigned frame_seconds_max = 5;
+/// What the printer may allocate even in a full node. It is enough for the names of the functions.
+constexpr std::uint64_t symbol_table_bytes = 8u << 20;
+
+/// Writes `parts` to the standard error stream in one piece, which is cut at 1 KiB.
+void write_to_stderr(std::initializer_list<std::string_view> parts) {
+  std::array<char, 1024> text;
+  std::size_t size = 0;
+  for (const auto each : parts) size += each.copy(text.data() + size, text.size() - size);
+  if (size == text.size()) text.back() = '\n';
+  [[maybe_unused]] const auto written = ::write(STDERR_FILENO, text.data(), size);
+}
 
 /// The digits of a number, without an allocation.
 class number_text {
@@ -120,6 +144,7 @@ class stack_printer {
       static_cast<stack_printer*>(self)->print_line(at, function, file, line);
       return 0;
     };
+    ::alarm(frame_seconds_max);
     const auto count_before = count_;
     if (state_ != nullptr) backtrace_pcinfo(state_, address, on_function, ignore_error, this);
     if (count_ == count_before) print_line(address, nullptr, nullptr, 0);
@@ -169,20 +194,66 @@ void describe_module(const dl_phdr_info& module, std::string& identity) {
   }
 }
 
-}  // namespace
-
-void write_to_stderr(std::initializer_list<std::string_view> parts) {
-  std::array<char, 1024> text;
-  std::size_t size = 0;
-  for (const auto each : parts) size += each.copy(text.data() + size, text.size() - size);
-  if (size == text.size()) text.back() = '\n';
-  [[maybe_unused]] const auto written = ::write(STDERR_FILENO, text.data(), size);
+/// Writes all that needs no memory.
+void print_summary(const crash_report& report, const stack_addresses& stack) {
+  if (report.handler != nullptr)
+    write_to_stderr({"the process is crashing in the handler: ", report.handler, "\n"});
+  write_to_stderr({"fatal signal ", report.signal, ", with this stack:\n"});
+  print_offsets(stack.all());
 }
 
-void print_stack_of_signal(const ucontext_t& interrupted) {
-  const stack_addresses stack{interrupted};
-  print_offsets(stack.all());
+/// Makes the allocations of this process fail before its resident size reaches `limit`.
+void limit_allocations(std::uint64_t limit) {
+  // See proc_pid_statm(5). The descriptor of the input makes room, in case all are in use.
+  ::close(STDIN_FILENO);
+  std::array<char, 128> text{};
+  const int file = ::open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+  [[maybe_unused]] const auto size = ::read(file, text.data(), text.size() - 1);
+  std::array<std::uint64_t, 6> sizes{};
+  char* next = text.data();
+  for (auto& each : sizes) each = std::strtoull(next, &next, 10) * ::getauxval(AT_PAGESZ);
+  const auto [mapped, resident, shared, code, libraries, data] = sizes;
+
+  // The other half is for the pages of the debug information, and for the node's other threads.
+  const auto allowed = std::max((limit - std::min(limit, resident)) / 2, symbol_table_bytes);
+  rlimit data_limit{};
+  ::getrlimit(RLIMIT_DATA, &data_limit);
+  data_limit.rlim_cur = std::min<rlim_t>(data_limit.rlim_cur, data + allowed);
+  ::setrlimit(RLIMIT_DATA, &data_limit);
+}
+
+/// The body of the child process that prints for `parent`.
+[[noreturn]] void run_printer(const crash_report& report, pid_t parent) {
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (::getppid() != parent) ::_exit(0);
+
+  std::signal(SIGALRM, SIG_DFL);
+  sigset_t alarm_signal;
+  ::sigemptyset(&alarm_signal);
+  ::sigaddset(&alarm_signal, SIGALRM);
+  ::sigprocmask(SIG_UNBLOCK, &alarm_signal, nullptr);
+  ::alarm(frame_seconds_max);
+
+  const stack_addresses stack{report.interrupted};
+  print_summary(report, stack);
+  limit_allocations(report.memory_limit);
   stack_printer{}.print(stack.all());
+  ::_exit(0);
+}
+
+}  // namespace
+
+/// libbacktrace takes about 70 MB for each large translation unit that the stack touches, and has
+/// no limit. A child of vfork() shares the memory and suspends only this thread, but has its own
+/// resource limits and signals. So only the printer runs out of memory or time.
+void print_crash(const crash_report& report) {
+  const auto parent = ::getpid();
+  const auto printer = ::vfork();
+  if (printer == 0) run_printer(report, parent);
+  if (printer > 0)
+    ::waitpid(printer, nullptr, 0);
+  else
+    print_summary(report, stack_addresses{report.interrupted});
 }
 
 std::uint64_t hash_of_build() {

@@ -4,22 +4,23 @@
 #include <ucontext.h>
 
 #include <cstdint>
-#include <initializer_list>
-#include <string_view>
 
 namespace understudy {
 
-/// Writes `parts` to the standard error stream in one piece, which is cut at 1 KiB.
-/// Async-signal-safe.
-void write_to_stderr(std::initializer_list<std::string_view> parts);
+struct crash_report {
+  const char* handler;  ///< The label of the running handler, or null.
+  const char* signal;
+  const ucontext_t& interrupted;
+  std::uint64_t memory_limit;  ///< The resident size that the process must not exceed, in bytes.
+};
 
-/// Writes one line for each of the innermost frames of the calling thread to the standard error
-/// stream, from the frame that a signal has interrupted on. A line has the function, its file and
-/// line as far as the program has debug information, and its offset for `addr2line`.
+/// Writes the crash of the calling thread to the standard error stream, with one line for each of
+/// the innermost frames. A line has the function, its offset for `addr2line`, and its file and line
+/// as far as the program has debug information and the memory suffices to read it.
 ///
-/// The names take locks and memory, so this may itself crash or hang in a damaged process. A line
-/// with the bare offsets therefore comes first. Write everything else before it.
-void print_stack_of_signal(const ucontext_t& interrupted);
+/// The names take locks and memory, so their printer may crash or hang in a damaged process. A line
+/// with the bare offsets therefore comes first. Gives up after a few seconds without progress.
+void print_crash(const crash_report& report);
 
 /// Returns a hash of the build id of the executable, and of the shared library that contains the
 /// framework, if any. Without a build id, the sizes of the code stand for it.

@@ -39,7 +39,7 @@ int run_checked(cli_command& command, const app& application) {
 }  // namespace
 
 int main(int argc, char** argv, const app_factory& make_app) {
-  reserve_standard_descriptors();
+  reset_inherited_state();
   const auto application = make_app();
   // The commands run code of the application too, as when they sample its partition_by().
   live_crash_recorder::log_crashes();

@@ -135,7 +135,7 @@ void add_commands(command_parser& parser, cli_options& cli) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  understudy::reserve_standard_descriptors();
+  understudy::reset_inherited_state();
   understudy::command_parser parser{
       "guard", "keeps a virtual IP address on a healthy server",
       "On each machine, with the same file:\n"

@@ -1,5 +1,6 @@
 #include "runtime/config_file/command_line.hpp"
 
+#include <csignal>
 #include <cstdlib>
 #include <fcntl.h>
 #include <unistd.h>
@@ -19,10 +20,14 @@ std::string unknown_name_message(const cluster_config& config, std::string_view 
 
 }  // namespace
 
-void reserve_standard_descriptors() {
+void reset_inherited_state() {
   // open() returns the lowest free descriptor.
   for (const int each : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
     if (::fcntl(each, F_GETFD) < 0) (void)::open("/dev/null", O_RDWR);
+
+  struct sigaction on_child {};
+  ::sigaction(SIGCHLD, nullptr, &on_child);
+  if (on_child.sa_handler == SIG_IGN) std::signal(SIGCHLD, SIG_DFL);
 }
 
 std::string default_config_file(const std::string& program) {

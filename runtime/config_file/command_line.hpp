@@ -31,10 +31,11 @@ result<cluster_config> load_config(const std::string& file, const config_schema&
                                    const local_nodes& local,
                                    file_purpose purpose = file_purpose::founding);
 
-/// Opens /dev/null for each of stdin, stdout and stderr that is closed. Call this function first in
-/// main(). If a program is started with a closed descriptor (`kv run >&-`), the next opened file
-/// would get that descriptor, and log output could then overwrite the change log.
-void reserve_standard_descriptors();
+/// Undoes what a parent can leave to a program by accident. Call this function first in main().
+/// - Opens /dev/null for each of stdin, stdout and stderr that is closed (`kv run >&-`). The next
+///   file would otherwise get that descriptor, and log output could overwrite the change log.
+/// - Stops ignoring SIGCHLD, with which the kernel discards the exit status of each child process.
+void reset_inherited_state();
 
 /// Returns the configuration file to use without --config: the value of UNDERSTUDY_CONFIG if set,
 /// otherwise PROGRAM.toml in the working directory.

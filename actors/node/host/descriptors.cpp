@@ -46,7 +46,16 @@ void pass_to_queue(int number, siginfo_t*, void* context) {
   kill(getpid(), number);
 }
 
-/// Adds the signal to `set` and routes it to the queue, unless the process has other plans for it.
+/// Adds the signal to `set`, and routes it to the queue from the threads that do not block it.
+void add_to_queue(sigset_t& set, int number) {
+  sigaddset(&set, number);
+  struct sigaction action {};
+  action.sa_sigaction = pass_to_queue;
+  action.sa_flags = SA_SIGINFO | SA_RESTART;
+  sigaction(number, &action, nullptr);
+}
+
+/// Calls add_to_queue(), unless the process has other plans for it.
 void add_unless_handled(sigset_t& set, int number) {
   struct sigaction current {};
   sigaction(number, nullptr, &current);
@@ -56,10 +65,7 @@ void add_unless_handled(sigset_t& set, int number) {
       !ignored && current.sa_handler != SIG_DFL && current.sa_sigaction != pass_to_queue;
   // An ignored SIGHUP comes from nohup, and stays ignored.
   if (handled || (ignored && number == SIGHUP)) return;
-  sigaddset(&set, number);
-  current.sa_sigaction = pass_to_queue;
-  current.sa_flags = SA_SIGINFO | SA_RESTART;
-  sigaction(number, &current, nullptr);
+  add_to_queue(set, number);
 }
 
 }  // namespace
@@ -72,7 +78,7 @@ signal_queue::signal_queue(std::initializer_list<int> extra_signals)
   // A signalfd receives only the signals that are blocked.
   sigset_t set;
   sigemptyset(&set);
-  for (int each : extra_signals) sigaddset(&set, each);
+  for (int each : extra_signals) add_to_queue(set, each);
   for (int each : terminating_signals) add_unless_handled(set, each);
   for (int each = SIGRTMIN; each <= SIGRTMAX; ++each) add_unless_handled(set, each);
   pthread_sigmask(SIG_BLOCK, &set, nullptr);

@@ -13,6 +13,7 @@
 #include "runtime/config_file/setting_table.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
+#include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/output/line_output.hpp"
 #include "runtime/live/posix/stack_trace.hpp"
 
@@ -98,9 +99,13 @@ int start_again(char** argv, program_state initial) {
   for (auto& each : initial.environment) environment.push_back(each.data());
   environment.push_back(nullptr);
   if (std::filesystem::current_path(ignored) == initial.directory ||
-      ::chdir(initial.directory.c_str()) == 0)
-    ::execve(std::filesystem::read_symlink("/proc/self/exe", ignored).c_str(), argv,
-             environment.data());
+      ::chdir(initial.directory.c_str()) == 0) {
+    // The path gives the process its usual name. If an upgrade has replaced the file, the path ends
+    // in " (deleted)", and only the link itself still leads to the program.
+    constexpr const char* link = "/proc/self/exe";
+    ::execve(std::filesystem::read_symlink(link, ignored).c_str(), argv, environment.data());
+    ::execve(link, argv, environment.data());
+  }
   return report_failure(std::string{"cannot start again: "} + std::strerror(errno) +
                         "; restart the node");
 }
@@ -182,6 +187,7 @@ class run_subcommand final : public cli_command {
     // A join can take minutes. Without a handler, process 1 of a container would lose a SIGTERM in
     // that time, and would run as a member until the SIGKILL.
     const auto previous = std::signal(SIGTERM, [](int) { std::_Exit(exit_ok); });
+    unblock_signal(SIGTERM);
     const auto config = join_cluster(options_.node, join_, start, print_warning);
     std::signal(SIGTERM, previous);
     hold_signals();

@@ -36,7 +36,7 @@ std::pair<owned_socket, owned_socket> make_pipe() {
   setpgid(0, 0);
   prctl(PR_SET_PDEATHSIG, SIGTERM);
   if (getppid() != parent) _exit(127);
-  int null = open("/dev/null", O_RDONLY);
+  int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
   if (null < 0 || dup2(null, STDIN_FILENO) < 0) fail_in_child("stdin");
   // dup2 clears close-on-exec only if the two descriptors differ, so first move `ready` above the
   // target descriptor.

@@ -1,5 +1,6 @@
 #include "runtime/live/posix/live_crash_recorder.hpp"
 
+#include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/posix/stack_trace.hpp"
 #include "runtime/node/crashes/work_scope.hpp"
 
@@ -44,10 +45,7 @@ std::atomic<std::uint64_t> memory_limit_of_process{UINT64_MAX};
 /// Lets the fatal signals reach the calling thread, whatever mask it has inherited. The kernel
 /// skips the handler of a fault that is blocked.
 void unblock_fatal_signals() {
-  sigset_t all;
-  ::sigemptyset(&all);
-  for (const auto& each : fatal_signals) ::sigaddset(&all, each.number);
-  ::pthread_sigmask(SIG_UNBLOCK, &all, nullptr);
+  for (const auto& each : fatal_signals) unblock_signal(each.number);
 }
 
 /// The timer that ends a crashed process after crash_seconds_max. It sends SIGABRT, because all

@@ -1,6 +1,7 @@
 #include "runtime/live/posix/stack_trace.hpp"
 
 #include "runtime/core/records/key_hash.hpp"
+#include "runtime/core/transport/quiet_thread.hpp"
 
 #include <cxxabi.h>
 #include <dlfcn.h>
@@ -228,10 +229,7 @@ void limit_allocations(std::uint64_t limit) {
   if (::getppid() != parent) ::_exit(0);
 
   std::signal(SIGALRM, SIG_DFL);
-  sigset_t alarm_signal;
-  ::sigemptyset(&alarm_signal);
-  ::sigaddset(&alarm_signal, SIGALRM);
-  ::sigprocmask(SIG_UNBLOCK, &alarm_signal, nullptr);
+  unblock_signal(SIGALRM);
   ::alarm(frame_seconds_max);
 
   const stack_addresses stack{report.interrupted};

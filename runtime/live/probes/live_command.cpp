@@ -77,7 +77,11 @@ result<started_command> start(const std::vector<std::string>& argv,
 
   // A pidfd lets the caller wait for the exit with a timeout.
   process.pidfd = owned_socket{static_cast<int>(::syscall(SYS_pidfd_open, process.pid, 0))};
-  return process;
+  if (process.pidfd) return process;
+  const std::string cause = std::strerror(errno);
+  ::kill(-process.pid, SIGKILL);
+  (void)await_exit(process.pid);
+  return failure{errc::io_failed, argv.front() + " cannot be monitored: pidfd_open: " + cause};
 }
 
 }  // namespace
@@ -101,12 +105,11 @@ command_result run_command(const command_line& line) {
               program.pid};
   }
 
-  int wait_status = 0;
-  retry_interrupted([&] { return ::waitpid(program.pid, &wait_status, 0); });
+  const auto outcome = await_exit(program.pid);
   if (timed_out)
     return {
         failure{errc::timed_out, "killed after " + std::to_string(line.timeout.count()) + " ms"}};
-  return {exit_outcome_of(wait_status)};
+  return {outcome};
 }
 
 result<started_command> start_without_output(const std::vector<std::string>& argv,
@@ -114,7 +117,11 @@ result<started_command> start_without_output(const std::vector<std::string>& arg
   return start(argv, environment, true);
 }
 
-status exit_outcome_of(int wait_status) {
+status await_exit(pid_t pid) {
+  // The status is lost if a program that embeds the node ignores SIGCHLD, or reaps all children.
+  int wait_status = 0;
+  if (retry_interrupted([&] { return ::waitpid(pid, &wait_status, 0); }) != pid)
+    return failure{errc::io_failed, "its exit code is lost; the program must not ignore SIGCHLD"};
   if (WIFSIGNALED(wait_status))
     return failure{errc::io_failed, "signal " + std::to_string(WTERMSIG(wait_status))};
   const auto code = WEXITSTATUS(wait_status);

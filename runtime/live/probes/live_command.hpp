@@ -36,14 +36,14 @@ command_result run_command(const command_line& line);
 struct started_command {
   pid_t pid = -1;  ///< The process id, which is also the process group id.
   /// A descriptor that becomes readable when the child process exits. The descriptor's owner must
-  /// then call waitpid().
+  /// then call await_exit().
   owned_socket pidfd;
 };
 /// Starts a program in the background and discards the program's output. `environment` has
 /// additional variables.
 result<started_command> start_without_output(const std::vector<std::string>& argv,
                                              const std::vector<std::string>& environment);
-/// Converts a status from waitpid() to a success, or to a failure such as "signal 15".
-status exit_outcome_of(int wait_status);
+/// Waits for the child process `pid`. Returns a success, or a failure such as "signal 15".
+status await_exit(pid_t pid);
 
 }  // namespace understudy

@@ -2,7 +2,6 @@
 
 #include "runtime/caf/post.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
-#include "runtime/core/transport/posix_error.hpp"
 #include "runtime/live/net/links/dialer.hpp"
 #include "runtime/live/probes/live_command.hpp"
 
@@ -10,7 +9,6 @@
 
 #include <cctype>
 #include <csignal>
-#include <sys/wait.h>
 
 namespace understudy {
 
@@ -74,15 +72,14 @@ struct probe_process {
   void kill() const {
     if (command.pid > 0) (void)::kill(-command.pid, SIGKILL);
   }
-  /// Kills what is left of the group, and returns the command's status. Blocks until it has exited.
-  int reap() {
+  /// Kills what is left of the group, and returns how the command has ended. Blocks until then.
+  status reap() {
     kill();
-    int status = 0;
-    const auto pid = std::exchange(command.pid, -1);
-    if (pid > 0) retry_interrupted([&] { return ::waitpid(pid, &status, 0); });
-    return status;
+    return await_exit(std::exchange(command.pid, -1));
   }
-  ~probe_process() { reap(); }
+  ~probe_process() {
+    if (command.pid > 0) (void)reap();
+  }
 };
 
 /// Starts the probe's command as `process`, and resolves when the command has exited.
@@ -93,9 +90,8 @@ kj::Promise<probe_result> probe_command(io_loop& io, const probe_request& probe,
   auto started = start_without_output(probe.command, probe.environment);
   if (!started) return unhealthy(started.error().text);
   process.command = std::move(*started);
-  if (!process.command.pidfd) return unhealthy("cannot monitor the command: pidfd_open failed");
   return io.when_readable(process.command.pidfd.get()).then([&process] {
-    const auto outcome = exit_outcome_of(process.reap());
+    const auto outcome = process.reap();
     if (!outcome) return probe_result{false, outcome.error().text};
     return probe_result{true, ""};
   });

@@ -1,9 +1,10 @@
-// Tests that a program reserves closed standard descriptors at start-up. Each case runs in a child
+// Tests that a program resets the state that it has inherited. Each case runs in a child
 // process.
 #include "runtime/config_file/command_line.hpp"
 
 #include <gtest/gtest.h>
 
+#include <csignal>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -14,7 +15,7 @@ namespace {
 /// if the file's descriptor is not 0, 1 or 2.
 [[noreturn]] void open_a_file_without(std::initializer_list<int> closed) {
   for (const int each : closed) ::close(each);
-  reserve_standard_descriptors();
+  reset_inherited_state();
   const int file = ::open("/dev/zero", O_RDONLY);
   _exit(file > STDERR_FILENO ? 0 : 1);
 }
@@ -24,6 +25,12 @@ TEST(StandardDescriptors, AreNeverReusedForFiles) {
   EXPECT_EXIT(open_a_file_without({}), testing::ExitedWithCode(0), "");
   EXPECT_EXIT(open_a_file_without({1, 2}), testing::ExitedWithCode(0), "");
   EXPECT_EXIT(open_a_file_without({0, 1, 2}), testing::ExitedWithCode(0), "");
+}
+
+TEST(ChildSignal, IsNotIgnoredBecauseTheParentHasIgnoredIt) {
+  const auto previous = std::signal(SIGCHLD, SIG_IGN);
+  reset_inherited_state();
+  EXPECT_EQ(std::signal(SIGCHLD, previous), SIG_DFL);
 }
 
 }  // namespace

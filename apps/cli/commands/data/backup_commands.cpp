@@ -10,6 +10,7 @@
 #include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/common.hpp"
 #include "runtime/core/transport/posix_error.hpp"
+#include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/posix/atomic_file.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
 
@@ -54,7 +55,10 @@ void catch_interruptions() {
   struct sigaction action {};
   action.sa_handler = [](int) { is_transfer_interrupted = true; };
   action.sa_flags = static_cast<int>(SA_RESETHAND);
-  for (const int number : {SIGINT, SIGTERM}) ::sigaction(number, &action, nullptr);
+  for (const int number : {SIGINT, SIGTERM}) {
+    ::sigaction(number, &action, nullptr);
+    unblock_signal(number);
+  }
   std::signal(SIGPIPE, SIG_IGN);
 }
 

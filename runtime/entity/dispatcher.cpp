@@ -336,6 +336,12 @@ running_work dispatcher::work_of(const target& to, StoredMessage::Reader pending
   return running_work::of_item(label, text_of(receiver.getKey()), work_id_of(pending));
 }
 
+rejection dispatcher::explain_exception(const running_work& work, const char* label) {
+  std::optional<rejection> cause;
+  environment_.supervise(work, [&] { cause = runner_.explain_exception(label); });
+  return *cause;
+}
+
 const char* dispatcher::label_of_flow(std::string_view entity) const {
   return intern_handler_label(
       fmt::format("steps and cancellations of {} of {}", entity, environment_.service_name()));
@@ -548,7 +554,7 @@ bool dispatcher::handle(StoredMessage::Reader pending) {
 /// - Otherwise, the sender gets the failure as its answer, or a dead letter is stored.
 void dispatcher::on_handler_exception(const target& to, StoredMessage::Reader pending,
                                       work_id work) {
-  const auto cause = runner_.explain_exception(to.label());
+  const auto cause = explain_exception(work_of(to, pending), to.label());
 
   // Failing the step is the flow's normal reaction to a rejection, and needs no dead letter.
   const bool fails_step =
@@ -779,7 +785,7 @@ void dispatcher::close_request(message::EntityAddress::Reader address, const std
       return;
     } catch (...) {
       // Nobody receives this rejection, so only the side effects of the conversion matter.
-      (void)runner_.explain_exception("the handler of a cancellation");
+      (void)explain_exception(work, "the handler of a cancellation");
     }
   }
 }
@@ -796,7 +802,7 @@ void dispatcher::handle_again(StoredMessage::Reader letter) {
   try {
     run_message(to, letter);
   } catch (...) {
-    throw inner_rejection{runner_.explain_exception(to.label())};
+    throw inner_rejection{explain_exception(work_of(to, letter), to.label())};
   }
 }
 

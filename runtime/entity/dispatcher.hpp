@@ -118,6 +118,8 @@ class dispatcher {
   target find_target(message::StoredMessage::Reader pending) const;
   /// Returns what a crash in the handler of `pending` counts against.
   running_work work_of(const target& to, message::StoredMessage::Reader pending) const;
+  /// Converts the current exception as a part of `work`, so that the log names its key.
+  rejection explain_exception(const running_work& work, const char* label);
   const char* label_of_flow(std::string_view entity) const;
   std::optional<std::string> reason_to_upgrade(message::StoredMessage::Reader pending);
   std::optional<std::string> reason_to_hold_answer(message::StoredMessage::Reader pending);

@@ -1,6 +1,7 @@
 #include "runtime/node/context.hpp"
 
 #include "runtime/node/crashes/crash_ledger.hpp"
+#include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/node/settings/user_directory.hpp"
@@ -68,8 +69,13 @@ void node_context::report_handler_error(const std::string& handler,
   ports.observer->on_exception("the handler " + handler, cause);
   if (!telemetry->may_log_handler_error(handler, ports.clock->now())) return;
   const auto count = static_cast<std::uint64_t>(errors.value());
-  ports.log->write(severity::error, "handler_error",
-                   {{"handler", handler}, {"reason", cause}, {"count", count}});
+  const auto key = current_work().subject.shown_key();
+  if (key.empty())
+    ports.log->write(severity::error, "handler_error",
+                     {{"handler", handler}, {"reason", cause}, {"count", count}});
+  else
+    ports.log->write(severity::error, "handler_error",
+                     {{"handler", handler}, {"key", key}, {"reason", cause}, {"count", count}});
 }
 
 backlog_registration node_context::inspect_backlog(std::string_view what,

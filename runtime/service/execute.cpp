@@ -370,11 +370,13 @@ execution_result execute(const service& target, message::Request::Reader request
             rejection{message::Reason::UNKNOWN_TYPE,
                       "service " + target.name() + " has no such request"}};
 
+  running_work work;
   try {
     check_request(type->request, request.getBody(), !type->is_internal);
     const key_function_scope finding_key{node, *type, request.getBody(),
                                          sender_id{request.getSender()}};
-    const unparked_scope running{node, classify_request(*type, request)};
+    work = classify_request(*type, request);
+    const unparked_scope running{node, work};
 
     // The handler runs under a budget, on a view that watches its writes.
     small_message_builder reply;
@@ -402,6 +404,7 @@ execution_result execute(const service& target, message::Request::Reader request
     budget.check_message(reply, result.reply.size() + result.tail.bytes.size());
     return result;
   } catch (...) {
+    const work_scope failed{*node.ports.crash_recorder, work};  // The log names its key.
     return {{}, rejection_from_handler(node, type->label, type->request, request.getBody())};
   }
 }

@@ -176,6 +176,21 @@ TEST_F(HandlerException, IsLoggedAndHiddenFromTheClient) {
   EXPECT_EQ(lines[0].fields.at("reason"), "secret");
 }
 
+TEST_F(HandlerException, IsLoggedWithTheKeyOfTheRequest) {
+  service bank{"bank"};
+  bank.on<ledger::Deposit, ledger::Balance>(
+      [](ledger::Deposit::Reader deposit) { return deposit.getAccount(); },
+      [](record<ledger::Account>&, ledger::Deposit::Reader, ledger::Balance::Builder) {
+        fail_with_bug();
+      });
+  capnp::MallocMessageBuilder memory;
+  auto request = memory.initRoot<message::Request>();
+  request.setType(capnp::typeId<ledger::Deposit>());
+  request.getBody().initAs<ledger::Deposit>().setAccount("order7");
+  EXPECT_TRUE(execute(bank, request.asReader(), view, *host.node(), {1000}).error);
+  EXPECT_EQ(host.log().matching("handler_error").at(0).fields.at("key"), "order7");
+}
+
 TEST_F(HandlerException, IsLoggedOnceInTenSecondsAndAlwaysCounted) {
   for (int i = 0; i < 50; ++i) rejection_of(fail_with_bug);
   host.advance(std::chrono::seconds{10});

@@ -56,11 +56,8 @@ void node_actor::fail(std::string reason) {
 }
 
 void node_actor::set_stop_handler(std::function<void()> f) {
-  set_exit_handler([this, f = std::move(f)](const caf::exit_msg& exit) {
-    if (exit.reason == caf::exit_reason::kill) {
-      quit(exit.reason);
-      return;
-    }
+  // CAF ends the actor at a kill, without calling this handler.
+  set_exit_handler([this, f = std::move(f)](const caf::exit_msg&) {
     if (stopping_) return;
     stopping_ = true;
     intercept([&] { f(); });

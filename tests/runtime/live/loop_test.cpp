@@ -4,8 +4,10 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <fstream>
 #include <future>
+#include <latch>
 #include <thread>
 
 namespace understudy {
@@ -57,6 +59,30 @@ TEST_F(Loop, RunsAllActorsOfANodeOnOneDedicatedThread) {
   EXPECT_EQ(thread, thread_of(two));
   EXPECT_NE(thread, std::this_thread::get_id());
   test::stop_actors(system, {one, two});
+}
+
+// So it is with the actors of many connections after a pause of the process.
+TEST_F(Loop, SurvivesMoreActorsWithADueTimerThanItsPipeHolds) {
+  constexpr std::ptrdiff_t actor_count = 20'000;
+  std::vector<caf::actor> actors;
+  std::generate_n(std::back_inserter(actors), actor_count,
+                  [&] { return system.actors().spawn<worker>(a.node()); });
+  std::latch rung{actor_count};
+  auto& timers = system.actors();
+  const auto set_timers = [&] {
+    const auto due = std::chrono::steady_clock::now() + milliseconds{500};
+    for (const auto& each : actors) {
+      const auto set_next_timer = [&, each] {
+        post_after(milliseconds{1}, timers, each, task{[&] { rung.count_down(); }});
+      };
+      post_after(due - std::chrono::steady_clock::now(), timers, each, task{set_next_timer});
+    }
+    // Blocks the loop until all timers are due.
+    std::this_thread::sleep_until(due + milliseconds{100});
+  };
+  post(actors.front(), task{set_timers});
+  rung.wait();
+  for (const auto& each : actors) kill_now(each);
 }
 
 class sliced_worker final : public node_actor {

@@ -1,6 +1,7 @@
 // Tests the live prober, which runs TCP, HTTP and command health checks, against real sockets and
 // processes.
 #include "runtime/caf/task.hpp"
+#include "runtime/live/probes/live_command.hpp"
 #include "runtime/live/probes/live_prober.hpp"
 #include "tests/support/caf_config.hpp"
 
@@ -11,6 +12,7 @@
 
 #include <array>
 #include <atomic>
+#include <csignal>
 #include <future>
 #include <map>
 #include <sys/socket.h>
@@ -132,6 +134,13 @@ TEST_F(Prober, HungProbesDelayNeitherAnotherProbeNorTheShutdown) {
     prober->run(hung, 100'000s, receiver, [](const probe_result&) { ADD_FAILURE(); });
   EXPECT_TRUE(run_probe(command("exit 0")).healthy);
   prober.reset();
+}
+
+TEST_F(Prober, ACommandWhoseExitCodeIsLostHasFailed) {
+  const auto previous = std::signal(SIGCHLD, SIG_IGN);
+  EXPECT_FALSE(run_probe(command("exit 1")).healthy);
+  EXPECT_FALSE(run_command({.arguments = {"/bin/sh", "-c", "exit 1"}, .environment = {}}).outcome);
+  std::signal(SIGCHLD, previous);
 }
 
 TEST_F(Prober, CommandProbeChecksTheExitCode) {

@@ -6,6 +6,7 @@ Sends requests that crash or hang their node to three processes, and counts the 
 
 import concurrent.futures
 import contextlib
+import fcntl
 import http.client
 import json
 import os
@@ -122,6 +123,47 @@ class PoisonRequests(unittest.TestCase):
             cluster.wait_until("the suspicion", lambda: f"{victim} is gone (it has announced its crash)" in cluster.output(entry))
             wait_for("another key", lambda: cluster.serves(entry, ENTITY, "y"))
             self.assertEqual(cluster.ended(), [])
+
+    def test_a_crashed_node_ends_although_its_log_is_blocked(self):
+        reader, writer = os.pipe()
+        self.addCleanup(os.close, reader)
+        self.addCleanup(os.close, writer)
+        os.write(writer, bytes(fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ)))
+        with FragileCluster(nodes="a") as cluster:
+            cluster.kill("a")
+            cluster.start("a", preexec_fn=lambda: os.dup2(writer, 2))
+            cluster.wait_until_healthy("a")
+            cluster.provoke("a", SINGLETON, bug="nullWrite", place="job")
+            self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), -signal.SIGSEGV)
+
+    def test_a_crash_counts_whatever_signals_the_node_has_inherited(self):
+        def block_and_ignore():
+            signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+            for each in (signal.SIGSEGV, signal.SIGTRAP, signal.SIGALRM, signal.SIGCHLD):
+                signal.signal(each, signal.SIG_IGN)
+
+        for bug, code in (("nullWrite", -signal.SIGSEGV), ("trap", -signal.SIGTRAP)):
+            with self.subTest(bug), FragileCluster(nodes="a") as cluster:
+                cluster.kill("a")
+                cluster.start("a", preexec_fn=block_and_ignore)
+                cluster.wait_until_healthy("a")
+                cluster.repeat_until_parked(ENTITY, "x", bug=bug)
+                self.assertEqual(cluster.await_exits(1), [code])
+                self.assertIn("#0 understudy::fragile::strike(", cluster.output("a"))
+
+    def test_the_stack_of_a_crash_fits_into_the_memory_limit(self):
+        limit_mib = 128
+        with FragileCluster(nodes="a") as cluster:
+            cluster.kill("a")
+            cluster.config.write_text(cluster.config.read_text() + f'memory_max = "{limit_mib}MiB"\n')
+            cluster.start("a")
+            cluster.wait_until_healthy("a")
+            if cluster.resident_bytes("a") > limit_mib << 19:
+                self.skipTest("a sanitizer takes the memory")
+            cluster.provoke("a", ENTITY, bug="nullWrite")
+            usage = os.wait4(cluster.processes.pop("a").pid, 0)[2]
+            self.assertLessEqual(usage.ru_maxrss, limit_mib << 10)
+            self.assertIn("#0 understudy::fragile::strike(", cluster.output("a"))
 
     def test_one_client_ends_one_node_with_one_key_and_two_with_many(self):
         for replication, receiver in (("leader-follower", RECORD), ("leader-leader", ENTITY), ("leaderless", ENTITY),

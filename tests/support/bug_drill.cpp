@@ -43,7 +43,8 @@ bug_drill::~bug_drill() {
 }
 
 std::string bug_drill::version() {
-  return current_release().bug == Bug::NONE ? "fixed" : "faulty";
+  const auto& release = current_release();
+  return release.bug == Bug::NONE ? "fixed" : fmt::format("faulty-{}", release.kind);
 }
 
 std::string bug_drill::handler() const {

@@ -6,20 +6,39 @@
 
 #include <mutex>
 #include <stdexcept>
+#include <type_traits>
 
 namespace understudy::fragile {
 
 namespace {
+
+void note_passed(std::string_view key) {
+  static std::mutex mutex;
+  const std::lock_guard lock{mutex};
+  current_release().passed_keys.emplace(key);
+}
 
 /// The body of all code of this program.
 void run_code(std::string_view kind, std::string_view key = {}) {
   auto& release = current_release();
   if (kind != release.kind) return;
   if (release.bad_keys.empty() || release.bad_keys.contains(std::string{key})) strike(release.bug);
+  note_passed(key);
+}
 
-  static std::mutex mutex;
-  const std::lock_guard lock{mutex};
-  release.passed_keys.emplace(key);
+template <class Chore>
+void do_chore(typename Chore::Reader chore) {
+  if constexpr (std::is_same_v<Chore, Sweep>)
+    note_passed(chore.getKey().cStr());
+  else
+    run_code(shared_helper.name, chore.getKey().cStr());
+}
+
+template <class Chore>
+void add_record_chore(service& target) {
+  target.on<Chore, Runs>(
+      [](typename Chore::Reader chore) { return chore.getKey(); },
+      [](record<Draft>&, typename Chore::Reader chore, Runs::Builder) { do_chore<Chore>(chore); });
 }
 
 /// Returns true if `request` is meant for the code `kind`.
@@ -37,13 +56,18 @@ void run_if_asked(Reader request, std::string_view kind) {
 constexpr std::chrono::seconds fuse_length{2};
 
 struct mailer : effect {
-  using messages = list<Mail>;
+  using messages = list<Mail, Saw, Sand, Glue, Paint, Sweep>;
   static constexpr bool in_order = false;
   void on(Mail::Reader mail) { run_code("effect", mail.getKey().cStr()); }
+  void on(Saw::Reader chore) { do_chore<Saw>(chore); }
+  void on(Sand::Reader chore) { do_chore<Sand>(chore); }
+  void on(Glue::Reader chore) { do_chore<Glue>(chore); }
+  void on(Paint::Reader chore) { do_chore<Paint>(chore); }
+  void on(Sweep::Reader chore) { do_chore<Sweep>(chore); }
 };
 
 struct gadget : entity<Gadget> {
-  using requests = list<Trigger, Ask>;
+  using requests = list<Trigger, Ask, Saw, Sand, Glue, Paint, Sweep>;
   using messages = list<Fuse, Ring, Note, answer<Mail>>;
   static constexpr bool tolerates_repeats = true;
 
@@ -67,6 +91,20 @@ struct gadget : entity<Gadget> {
   void on(Ring::Reader) { run("timer"); }
   void on(Note::Reader) { run("message"); }
   void on(answer<Mail>) { run("answer"); }
+
+  void on(Saw::Reader chore) { take<Saw>(chore); }
+  void on(Sand::Reader chore) { take<Sand>(chore); }
+  void on(Glue::Reader chore) { take<Glue>(chore); }
+  void on(Paint::Reader chore) { take<Paint>(chore); }
+  void on(Sweep::Reader chore) { take<Sweep>(chore); }
+
+  template <class Chore>
+  void take(typename Chore::Reader chore) {
+    if (chore.getIsForEffect())
+      send<Chore>(ref<mailer>{}).setKey(key());
+    else
+      do_chore<Chore>(chore);
+  }
 
   void run(std::string_view kind) {
     run_code(kind, key());
@@ -93,7 +131,7 @@ struct procedure : steps<procedure, Procedure> {
 };
 
 struct artisan : actor {
-  using requests = list<Trigger>;
+  using requests = list<Trigger, Saw, Sand, Glue, Paint, Sweep>;
 
   artisan() { run_code("constructor"); }
   ~artisan() override {
@@ -125,6 +163,12 @@ struct artisan : actor {
     if (asks_for(request, "request_job"))
       after(fuse_length, [this, key] { (void)run_job([key] { run_code("request_job", key); }); });
   }
+
+  void on(Saw::Reader chore) { do_chore<Saw>(chore); }
+  void on(Sand::Reader chore) { do_chore<Sand>(chore); }
+  void on(Glue::Reader chore) { do_chore<Glue>(chore); }
+  void on(Paint::Reader chore) { do_chore<Paint>(chore); }
+  void on(Sweep::Reader chore) { do_chore<Sweep>(chore); }
 
   bool has_stopped = false;
 };
@@ -163,6 +207,11 @@ void add_record_code(service& target) {
         draft.edit().setEdits(draft.read().getEdits() + 1);
         draft.edit().setKey(request.getKey());
       });
+  add_record_chore<Saw>(target);
+  add_record_chore<Sand>(target);
+  add_record_chore<Glue>(target);
+  add_record_chore<Paint>(target);
+  add_record_chore<Sweep>(target);
   target.merge<Draft>([](const std::vector<Draft::Reader>& versions, Draft::Builder merged) {
     run_code("merge", versions.front().getKey().cStr());
     merged.setKey(versions.front().getKey());

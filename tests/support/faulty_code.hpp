@@ -77,6 +77,9 @@ inline constexpr auto code_kinds = std::to_array<code_kind>({
 });
 // clang-format on
 
+/// The helper that several handlers of each class call. See shared_bug_drill.hpp.
+inline constexpr code_kind shared_helper{"shared_helper", "", trigger::start};
+
 /// Returns the row `name`. Throws if there is none.
 const code_kind& find_code_kind(std::string_view name);
 

@@ -26,6 +26,13 @@ struct Draft { edits @0 :Int64; key @1 :Text; }
 struct EditDraft { key @0 :Text; kind @1 :Text; }
 struct CountDrafts { key @0 :Text; kind @1 :Text; }
 
+# Each class of faulty_code.hpp handles these chores, and all but Sweep share a helper.
+struct Saw { key @0 :Text; isForEffect @1 :Bool; }
+struct Sand { key @0 :Text; isForEffect @1 :Bool; }
+struct Glue { key @0 :Text; isForEffect @1 :Bool; }
+struct Paint { key @0 :Text; isForEffect @1 :Bool; }
+struct Sweep { key @0 :Text; isForEffect @1 :Bool; }
+
 struct Names { name @0 :Text; previous @1 :Text; }
 struct Rename {
   name @0 :Text;

@@ -4,6 +4,7 @@
 #include "runtime/simulation/incarnation.hpp"
 #include "tests/support/bug_drill.hpp"
 #include "tests/support/provocation.hpp"
+#include "tests/support/shared_bug_drill.hpp"
 #include "tests/swarm/probes.hpp"
 
 namespace understudy::swarm {
@@ -160,6 +161,31 @@ std::string find_uncontained_bug(deployment& cluster, sim::random_stream random,
     return fmt::format("{}, and {} keys still wait after the fix", planted.describe(),
                        drill.waiting_keys().size());
   return {};
+}
+
+std::string find_uncontained_shared_bug(deployment& cluster, sim::random_stream random,
+                                        duration limit) {
+  if (!cluster.config().find_service("shop")) return {};
+  using fragile::handler_classes;
+  fragile::shared_bug planted{
+      one_of(random, std::vector(handler_classes.begin(), handler_classes.end()))};
+  if (planted.owner != fragile::handler_class::effect && random.bernoulli(0.3))
+    planted.bug = fragile::Bug::LOOP;
+  planted.callers = one_of(random, std::vector{1u, 2u, 5u});
+  cluster.note("a release is deployed in which " + planted.describe());
+  cluster.stats.mark(check::bad_release);
+  cluster.outside.has_faulty_code = true;
+  fragile::shared_bug_drill drill{{cluster.world(), cluster.members(), "shop"}, planted};
+  if (const auto problem = drill.find_problem(limit); !problem.empty())
+    return planted.describe() + ", and " + problem;
+
+  cluster.note("the fix is deployed");
+  drill.release().deploy_fix();
+  const auto is_free = [&] { return !cluster.console().finds(finding_code::handler_parked); };
+  // The keys of the crashes stay parked for a moment.
+  drill.release().run_for(pause_length_min);
+  drill.release().run_for(limit, is_free);
+  return is_free() ? "" : planted.describe() + ", and the pause outlasts the fix";
 }
 
 std::string find_unstarted_singleton(deployment& cluster, duration limit) {

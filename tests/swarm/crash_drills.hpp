@@ -16,5 +16,9 @@ std::string find_node_on_dead_disk(deployment& cluster, sim::random_stream rando
 /// Deploys a release with a bug in any kind of code (faulty_code.hpp), and then its fix. Looks for
 /// too many crashes, a key that another key has got parked, and work that waits `limit` too long.
 std::string find_uncontained_bug(deployment& cluster, sim::random_stream random, duration limit);
+/// Deploys a release with a bug that several handlers of one class share, and then its fix. Looks
+/// for too many crashes, a sound handler that does not work, and a pause that outlasts the fix.
+std::string find_uncontained_shared_bug(deployment& cluster, sim::random_stream random,
+                                        duration limit);
 
 }  // namespace understudy::swarm

@@ -254,6 +254,7 @@ scenario draw_scenario(choices& draw) {
   plan.adds_singleton = draw.on("new_singleton", 0.15);
   plan.repeats_poison = draw.on("poison", 0.3);
   plan.deploys_bug = draw.on("bad_release", 0.25);
+  plan.deploys_shared_bug = draw.on("shared_bug", 0.15);
   plan.shuts_disk_down = draw.on("dead_disk", 0.1);
   plan.starts_copies = draw.on("copies", 0.25);
   for (const std::string name : {"shop", "kv"})

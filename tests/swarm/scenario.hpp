@@ -112,6 +112,7 @@ struct scenario {
   bool adds_singleton = false;
   bool repeats_poison = false;
   bool deploys_bug = false;
+  bool deploys_shared_bug = false;
   bool shuts_disk_down = false;
   /// True if copies of some directories finally start at other addresses (volume_drills.hpp).
   bool starts_copies = false;

@@ -218,6 +218,9 @@ class trial {
       conclude("poison", find_spreading_poison(cluster_, draw.stream("poison")));
     if (plan_.deploys_bug)
       conclude("bad release", find_uncontained_bug(cluster_, draw.stream("bad_release"), limit));
+    if (plan_.deploys_shared_bug)
+      conclude("shared bug",
+               find_uncontained_shared_bug(cluster_, draw.stream("shared_bug"), limit));
     if (plan_.shuts_disk_down)
       conclude("dead disk", find_node_on_dead_disk(cluster_, draw.stream("dead_disk"), limit));
   }

@@ -5,6 +5,7 @@
 #include "tests/support/bug_drill.hpp"
 #include "tests/support/outside_call.hpp"
 #include "tests/support/provocation.hpp"
+#include "tests/support/shared_bug_drill.hpp"
 #include "tests/support/simulated_console.hpp"
 #include "tests/support/soak.hpp"
 
@@ -218,6 +219,24 @@ TEST_P(FaultyCode, WithOneBadKeyServesAllOthers) {
 
 INSTANTIATE_TEST_SUITE_P(, FaultyCode, testing::ValuesIn(code_kinds),
                          [](const auto& row) { return std::string{row.param.name}; });
+
+TEST(SharedBug, CostsOneProcessForEachHandlerAndSparesTheOthers) {
+  const auto placements = placements_of(shared_helper);
+  std::size_t chosen = 0;
+  for (const auto owner : handler_classes)
+    for (const shared_bug planted :
+         {shared_bug{owner, Bug::ABORT, 1}, shared_bug{owner, Bug::ABORT, 3},
+          shared_bug{owner, Bug::LOOP, 2}}) {
+      if (owner == handler_class::effect && planted.bug == Bug::LOOP) continue;
+      const auto where = placements[chosen++ * 5 % placements.size()];
+      SCOPED_TRACE(fmt::format("{}, pattern {}, {} partitions", planted.describe(),
+                               static_cast<int>(where.pattern), where.partitions));
+      faulty_cluster cluster{where, {shared_helper, Bug::NONE}};
+      shared_bug_drill drill{{cluster.world(), cluster.nodes(), "buggy"}, planted};
+      EXPECT_EQ(drill.find_problem(1min), "");
+      EXPECT_GE(drill.release().crashes().size(), shared_bug_drill::faulty_handlers);
+    }
+}
 
 TEST(FaultyItems, DelayAThousandGoodOnesByAboutAMinuteIfTheyAreTwo) {
   for (const auto& kind : code_kinds) {

@@ -9,6 +9,7 @@
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/node_environment.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/service/crdt/merge_plan.hpp"
 #include "runtime/service/execute.hpp"
 
@@ -240,6 +241,14 @@ unsigned open_sends_max(const detail::receiver_info& actor, const app& applicati
   return std::max(1u, static_cast<unsigned>(share));
 }
 
+/// Returns the memory limit of `node`. A simulated node measures none, but honors its setting.
+std::uint64_t memory_max_of(const node_context& node, const cluster_config& config) {
+  const auto measured = node.memory->report().limit;
+  const auto* own = config.find_node(node.name);
+  const bool is_set = own != nullptr && own->memory_max != 0;
+  return is_set ? std::min(measured, own->memory_max) : measured;
+}
+
 }  // namespace
 
 status check_several_writers(const service& target, conflict_policy conflicts) {
@@ -303,6 +312,7 @@ app attach_entities(const app& application, const cluster_config& config, node_c
       .incarnation = node.incarnation,
       .frame_bytes = config.link.max_frame,
       .request_bytes = request_bytes_max(node, config.link.max_frame),
+      .backlog_share = entities::backlog_share(memory_max_of(node, config)),
       .tracer = std::move(spans),
       .node = &node,
       .observe_commit = observe_commit};

@@ -26,7 +26,7 @@ struct dispatch_limits {
   /// For a message, a late reply and a row. Also the size at which a batch is full.
   std::size_t message_bytes = 1u << 20;
   std::size_t handler_bytes = 16u << 20;  ///< For all changes of one handler.
-  std::size_t outbox_bytes = 64u << 20;   ///< See service::outbox_limit().
+  std::size_t outbox_bytes = SIZE_MAX;    ///< See service::outbox_limit().
   std::int64_t reply_retention_ms = 86'400'000;
 };
 
@@ -97,6 +97,12 @@ class dispatch_environment {
   virtual std::uint64_t aside_bytes() const { return 0; }
   /// See work_index::backlog_bytes().
   virtual std::uint64_t backlog_bytes(const std::string&, bool /*is_effect*/) const { return 0; }
+  /// Returns true if the entity with the owner_name() `entity` may add to the backlog for
+  /// `destination`, both of `service`. See backlog_rules.hpp.
+  virtual bool has_backlog_room(std::string_view /*service*/, std::string_view /*destination*/,
+                                std::string_view /*entity*/) const {
+    return true;
+  }
   /// See flow_admission.
   virtual bool admits_request(const std::string& /*entity*/) const { return true; }
   virtual void count_opened_request(const std::string& /*entity*/) {}
@@ -108,8 +114,8 @@ class dispatch_environment {
     return std::nullopt;
   }
   virtual bool has_crashed_twice(const running_work& /*work*/) const { return false; }
-  /// Remembers that `work` would drop a field of a newer version. Only running its handler shows
-  /// that. Returns false if this environment cannot let work wait.
+  /// Remembers that `work` would drop a field of a newer version, or add to a full backlog. Only
+  /// running its handler shows that. Returns false if this environment cannot let work wait.
   virtual bool postpone(work_id /*work*/, const std::string& /*reason*/) { return false; }
   /// Returns the reason that this process has given to postpone() for `work`, or nullopt.
   virtual std::optional<std::string> reason_of_postponed(work_id /*work*/) const {

@@ -24,6 +24,7 @@
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/operations/procedures.hpp"
 #include "runtime/entity/speculation.hpp"
+#include "runtime/entity/work/backlog_ledger.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/node/crashes/parking.hpp"
 
@@ -350,7 +351,8 @@ const char* dispatcher::label_of_flow(std::string_view entity) const {
 /// Work waits in these cases, which are checked in this order:
 /// 1. Its sender wants an answer, but this node does not know the sender's service.
 /// 2. This version of the program cannot handle it, or would drop a field of a newer one.
-/// 3. Its handler, or the merge function of its entity, is parked after a crash.
+/// 3. It is a timer whose handler would add to a full backlog.
+/// 4. Its handler, or the merge function of its entity, is parked after a crash.
 std::optional<std::string> dispatcher::reason_to_wait(StoredMessage::Reader pending,
                                                       queue_position position) {
   if (auto reason = reason_to_hold_answer(pending)) return reason;
@@ -358,8 +360,11 @@ std::optional<std::string> dispatcher::reason_to_wait(StoredMessage::Reader pend
   if (auto reason = reason_to_upgrade(pending)) return reason;
 
   const auto work = work_of(find_target(pending), pending);
-  if (auto reason = environment_.reason_of_postponed(work.subject.item))
-    if (!records_.drops_unknown_fields()) return describe(pending.getReceiver()) + ": " + *reason;
+  if (auto reason = environment_.reason_of_postponed(work.subject.item)) {
+    const bool may_still_apply =
+        !records_.drops_unknown_fields() || kind_of(pending) == work_kind::timer;
+    if (may_still_apply) return describe(pending.getReceiver()) + ": " + *reason;
+  }
   if (environment_.has_crashed_twice(work)) return std::nullopt;  // It becomes a dead letter.
   if (auto reason = environment_.reason_to_park(work, position)) return reason;
   return reason_of_parked_merge(pending.getReceiver());
@@ -444,7 +449,9 @@ dispatch_result dispatcher::receive(StoredMessage::Reader pending) {
   // the senders feel the backpressure.
   const bool has_one_log = !environment_.is_multi_writer();
   const auto can_set_aside = [&] {
-    return has_one_log && environment_.aside_bytes() < environment_.limits().outbox_bytes;
+    return has_one_log && environment_.aside_bytes() < environment_.limits().outbox_bytes &&
+           environment_.has_backlog_room(environment_.service_name(), aside_destination,
+                                         /*entity=*/"");
   };
   auto reason = reason_to_wait(pending);
   if (reason && !can_set_aside()) reason = reason_to_wait(pending, queue_position::holds_up_others);
@@ -540,6 +547,9 @@ bool dispatcher::handle(StoredMessage::Reader pending) {
   } catch (const parked_error&) {
     throw;  // A merge function has just been parked. The work has not failed, and comes again.
   } catch (const dropped_field_error& refusal) {
+    if (environment_.postpone(work, refusal.what())) return false;
+    on_handler_exception(to, pending, work);
+  } catch (const backlog_error& refusal) {
     if (environment_.postpone(work, refusal.what())) return false;
     on_handler_exception(to, pending, work);
   } catch (...) {

@@ -33,6 +33,7 @@ entity_host::entity_host(settings from)
       incarnation_(from.incarnation),
       frame_bytes_(from.frame_bytes),
       request_bytes_(from.request_bytes),
+      backlog_share_(from.backlog_share),
       tracer_(std::move(from.tracer)),
       node_(from.node),
       observe_commit_(std::move(from.observe_commit)) {
@@ -105,6 +106,15 @@ std::uint64_t entity_host::writer_of(const hosted_service& owner, std::uint32_t 
 
 std::size_t entity_host::message_bytes_max() const {
   return std::min<std::size_t>(1u << 20, frame_bytes_ / 32);
+}
+
+backlog_usage entity_host::usage_of_backlog(const hosted_service& owner,
+                                            std::string_view destination,
+                                            std::string_view entity) const {
+  auto held = owner.index.usage_of_backlog(destination, entity);
+  for (const auto& other : services_)
+    if (&other != &owner) held.of_node += other.index.backlog_memory();
+  return held;
 }
 
 commit_hook entity_host::commit_observer(std::string_view service) const {

@@ -97,9 +97,10 @@ class entity_host {
     std::vector<service_settings> services;
     std::vector<detail::receiver_info> actors = {};
     std::string node_name = {};
-    std::uint64_t incarnation = 0;          ///< See node_context::incarnation.
-    std::size_t frame_bytes = 64u << 20;    ///< The maximum size of a frame between nodes.
-    std::size_t request_bytes = 40u << 20;  ///< See request_limits::bytes_max.
+    std::uint64_t incarnation = 0;             ///< See node_context::incarnation.
+    std::size_t frame_bytes = 64u << 20;       ///< The maximum size of a frame between nodes.
+    std::size_t request_bytes = 40u << 20;     ///< See request_limits::bytes_max.
+    std::uint64_t backlog_share = UINT64_MAX;  ///< See entities::backlog_share().
     std::shared_ptr<understudy::tracer> tracer = {};
     const node_context* node = nullptr;  ///< The node that owns this object.
     commit_hook observe_commit = {};     ///< See commit_observer().
@@ -142,6 +143,13 @@ class entity_host {
   /// Returns the size at which a batch of messages, or of their changes, is full.
   std::size_t batch_bytes() const { return message_bytes_max(); }
 
+  /// Returns the memory that the backlogs of all services may take.
+  std::uint64_t backlog_share() const { return backlog_share_; }
+  /// Returns the memory that the backlogs take. `destination` and `entity` belong to `owner`; see
+  /// backlog_ledger::usage().
+  backlog_usage usage_of_backlog(const hosted_service& owner, std::string_view destination,
+                                 std::string_view entity) const;
+
   handler_reports& reports() const { return reports_; }
   /// Returns the innermost speculation of the event loop, or null.
   speculation*& current_speculation() const { return speculation_; }
@@ -174,6 +182,7 @@ class entity_host {
   mutable std::atomic<std::uint64_t> nonce_count_{0};
   std::size_t frame_bytes_;
   std::size_t request_bytes_;
+  std::uint64_t backlog_share_;
   std::shared_ptr<understudy::tracer> tracer_;
   const node_context* node_;
   commit_hook observe_commit_;

@@ -23,6 +23,7 @@
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/flows/awaited_sends.hpp"
 #include "runtime/entity/operations/procedures.hpp"
+#include "runtime/entity/work/backlog_ledger.hpp"
 #include "runtime/entity/work/stored_work.hpp"
 #include "runtime/entity/work/work_spans.hpp"
 
@@ -538,6 +539,7 @@ void entity_transaction::check_result() {
   const auto limits = environment_.limits();
   auto total = other_bytes_ + (new_state_ ? new_state_->size() : 0);
   for (auto& each : outgoing_) total += prepare(each);
+  check_backlogs();
   for (const auto& each : tables_) total += each.check_changes();
   if (requests_) total += requests_->check_changes();
   const auto* handler = input_.handler;
@@ -583,25 +585,65 @@ std::size_t entity_transaction::prepare(staged_message& staged) {
     throw unknown_field_error{entity_.name + " sends a message with " + *unknown +
                               "; upgrade all nodes, or copy only the known fields"};
 
-  // Backpressure applies only to a client's call. Messages and answers are never rejected for a
-  // backlog, or two full partitions that send to each other would deadlock.
-  if (input_.call && (has_channel || staged.is_for_effect)) {
-    const auto backlog = environment_.backlog_bytes(staged.destination(), staged.is_for_effect);
-    if (backlog >= limits.outbox_bytes)
-      throw overload_error{fmt::format(
-          "the outbox of {} is full: {} bytes of messages are waiting for {}; try again later",
-          group_name(environment_.service_name(), records_.records().partition()), backlog,
-          staged.destination())};
-  }
-  if (input_.call && staged.table != 0)
-    check_room_for_fan_out(records_, staged.table, staged.body.size());
-
   // Estimate the changes generously. A send whose answer is awaited writes a second record, its
   // note, and each record may repeat the keys and the name.
   const std::size_t record_count = staged.tag.position != 0 || staged.may_stay_open ? 2 : 1;
   const auto key_bytes = staged.key.size() + staged.name.size() + run_.key.size();
   const auto record_bytes_max = key_copies_per_record * key_bytes + message_overhead_bytes;
   return staged.body.size() + record_count * record_bytes_max;
+}
+
+/// Backpressure. It rejects a client's call, and lets a timer wait. Messages and answers always
+/// run, or two full partitions that send to each other would deadlock. So do the timers of steps,
+/// because a flow is accepted work.
+void entity_transaction::check_backlogs() {
+  const auto input = input_.pending;
+  const bool is_plain_timer = input.hasReceiver() && kind_of(input) == work_kind::timer &&
+                              is_for_program(input) && input.getStep() == 0;
+  if (!input_.call && !is_plain_timer) return;
+
+  // The way out always has room: a send may replace one that the handler has cancelled.
+  auto replaceable_count = cancelled_effects_.size();
+  for (const auto& each : outgoing_) {
+    if (each.is_timer() || each.outcome != fate::leaves) continue;
+    if (replaceable_count > 0)
+      --replaceable_count;
+    else
+      check_backlog(each);
+  }
+}
+
+void entity_transaction::check_backlog(const staged_message& staged) {
+  const auto& service = environment_.service_name();
+  const bool is_fan_out = staged.table != 0;
+  const auto destination = is_fan_out ? std::string{fan_out_destination} : staged.destination();
+
+  // The program's own limit applies to calls.
+  const auto limits = environment_.limits();
+  if (input_.call && is_fan_out) check_room_for_fan_out(records_, staged.table, staged.body.size());
+  if (input_.call && !is_fan_out) {
+    const auto backlog = environment_.backlog_bytes(destination, staged.is_for_effect);
+    if (backlog >= limits.outbox_bytes)
+      throw overload_error{fmt::format(
+          "the outbox of {} is full: {} bytes of messages are waiting for {}; try again later",
+          group_name(service, records_.records().partition()), backlog, destination)};
+  }
+
+  // The texts name only types, because dispatch_environment::postpone() keeps each for ever.
+  const auto refuse = [&](std::string_view full_service, std::string_view whose) {
+    throw backlog_error{
+        fmt::format("the outbox of {} is full for a send from this {} to {}: waiting work and dead "
+                    "letters have "
+                    "used up the {} share of memory_max; try again later",
+                    full_service, entity_.name, staged.to.name, whose)};
+  };
+  if (!environment_.has_backlog_room(service, destination, owner())) refuse(service, "sender's");
+
+  // The handler of this message will not be refused, so its backlog must stop the message here.
+  if (staged.is_for_effect) return;
+  const auto receiver = owner_name(staged.to.name, staged.key);
+  if (!environment_.has_backlog_room(staged.to.service, /*destination=*/"", receiver))
+    refuse(staged.to.service, "receiver's");
 }
 
 // -- Committing

@@ -7,6 +7,7 @@
 /// everything, and cannot fail. A handler that throws therefore leaves no changes, even if the
 /// request runs further handlers.
 
+#include "runtime/core/calls/request_budget.hpp"
 #include "runtime/entity/staged_requests.hpp"
 #include "runtime/entity/staged_table.hpp"
 #include "runtime/entity/work/stored_effect.hpp"
@@ -33,6 +34,11 @@ struct handler_input {
 
 /// Runs `input.handler`, which must not be null. Throws `forbidden` instead if allow() refuses.
 void run_handler_if_allowed(const handler_input& input, detail::invocation& run);
+
+/// Refuses a handler whose sends would add to a full backlog.
+struct backlog_error : overload_error {
+  using overload_error::overload_error;
+};
 
 /// What the dispatcher must do after entity_transaction::commit().
 struct transaction_result {
@@ -135,6 +141,8 @@ class entity_transaction final : public detail::entity_actions, private step_wor
   void check_values();
   void check_result();
   std::size_t prepare(staged_message& staged);
+  void check_backlogs();
+  void check_backlog(const staged_message& staged);
   bool only_deletes(bool is_erased);
   /// Returns true if the running code is the handler of a timer with a nonce.
   bool has_nonce() const { return input_.pending.getNonce() != 0; }

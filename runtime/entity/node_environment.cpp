@@ -151,6 +151,12 @@ std::optional<std::uint32_t> node_environment::partition_of(receiver_name entity
   return service->partition_of_entity(entity.name, key);
 }
 
+bool node_environment::has_backlog_room(std::string_view service, std::string_view destination,
+                                        std::string_view entity) const {
+  const auto held = host_.usage_of_backlog(*host_.find_service(service), destination, entity);
+  return entities::has_backlog_room(host_.backlog_share(), held);
+}
+
 bool node_environment::admits_request(const std::string& entity) const {
   return owner_.index.admits(partition_, entity, host_.node().ports.clock->now());
 }
@@ -188,7 +194,7 @@ bool node_environment::postpone(work_id work, const std::string& reason) {
 }
 
 std::optional<std::string> node_environment::reason_of_postponed(work_id work) const {
-  // Forget the reasons now and then, because the entities may have lost their newer fields.
+  // Forget the reasons now and then, because a newer field or a backlog may be gone.
   auto& postponed = host_.reports().postponed;
   if (postponed.empty()) return std::nullopt;
   if (host_.node().ports.clock->now() >= host_.reports().postponed_until) postponed.clear();

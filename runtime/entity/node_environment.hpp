@@ -29,6 +29,8 @@ class node_environment final : public dispatch_environment {
   std::uint64_t backlog_bytes(const std::string& destination, bool is_effect) const override {
     return owner_.index.backlog_bytes(partition_, destination, is_effect);
   }
+  bool has_backlog_room(std::string_view service, std::string_view destination,
+                        std::string_view entity) const override;
   bool admits_request(const std::string& entity) const override;
   void count_opened_request(const std::string& entity) override;
   bool remembers_crashes() const override;

@@ -187,6 +187,7 @@ class relay final : public node_actor {
 
     const auto limit = detail::service_access::outbox_bytes_max(owner_.definition);
     for (const auto& receiver : receivers) {
+      report_scarce_share(receiver.first);
       const auto bytes = [this, partition, receiver] {
         return owner_.index.backlog_bytes(partition, receiver.first, receiver.second);
       };
@@ -196,6 +197,21 @@ class relay final : public node_actor {
                                receiver.first + " is full, so calls that send there are rejected",
                            [bytes, limit] { return bytes() >= limit / 2; });
     }
+  }
+
+  /// Reports a destination that holds more than is left to it, because a sender may be refused from
+  /// then on. The report ends at half of that backlog.
+  void report_scarce_share(const std::string& destination) {
+    const auto exceeds = [this, destination](std::uint64_t room_divisor) {
+      const auto& host = *node().entity_host;
+      const auto held = host.usage_of_backlog(owner_, destination, /*entity=*/"");
+      return held.of_destination > room_of_destination(host.backlog_share(), held) / room_divisor;
+    };
+    if (!exceeds(/*room_divisor=*/1)) return;
+    client_.report_stuck("the outbox of " + owner_.name() + " for " + destination +
+                             " has used half of its share of memory_max, so calls that send there "
+                             "may be rejected",
+                         [exceeds] { return exceeds(/*room_divisor=*/3); });
   }
 
   // -- Leadership

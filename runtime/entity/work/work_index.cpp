@@ -223,7 +223,8 @@ void work_index::count_opened(std::uint32_t partition, std::string_view entity) 
 // -- Following the records
 
 void work_index::reset(std::uint32_t partition) {
-  with(partition, [this](partition_work& work) {
+  with(partition, [this, partition](partition_work& work) {
+    backlogs_.reset(partition);
     for (const auto& [channel, messages] : work.kept_messages)
       for (const auto& [number, bytes] : messages) kept_bytes_ -= bytes.size();
 
@@ -287,6 +288,7 @@ bool work_index::update(std::uint32_t partition, const hidden_key& key,
                         std::optional<std::string_view> value, const record_getter& get) {
   const std::lock_guard lock{mutex_};
   auto& work = partitions_.at(partition);
+  backlogs_.update(partition, key, value);
   switch (key.section) {
     case section::tail:
     case section::head: {
@@ -441,6 +443,17 @@ std::uint64_t work_index::backlog_bytes(std::uint32_t partition, const std::stri
        each != work.channels.end() && each->first.starts_with(prefix); ++each)
     sum += each->second.bytes;
   return sum;
+}
+
+std::uint64_t work_index::backlog_memory() const {
+  const std::lock_guard lock{mutex_};
+  return backlogs_.bytes();
+}
+
+backlog_usage work_index::usage_of_backlog(std::string_view destination,
+                                           std::string_view entity) const {
+  const std::lock_guard lock{mutex_};
+  return backlogs_.usage(destination, entity);
 }
 
 std::uint64_t work_index::aside_bytes(std::uint32_t partition) const {

@@ -15,6 +15,7 @@
 #include "runtime/core/records/scan_budget.hpp"
 #include "runtime/entity/flows/flow_admission.hpp"
 #include "runtime/entity/flows/flow_tally.hpp"
+#include "runtime/entity/work/backlog_ledger.hpp"
 #include "runtime/entity/work/effect_queue.hpp"
 #include "runtime/entity/work/work_tally.hpp"
 #include "runtime/service/hidden_keys.hpp"
@@ -156,7 +157,8 @@ class work_index {
       : kinds_(kinds),
         receivers_(receivers),
         reply_retention_ms_(reply_retention_ms),
-        partitions_(partitions) {}
+        partitions_(partitions),
+        backlogs_(partitions) {}
 
   /// Forgets the work of `partition`, and requests a scan of the local replica.
   void reset(std::uint32_t partition);
@@ -192,6 +194,10 @@ class work_index {
   /// with `is_effect`, `SERVICE/EFFECT`.
   std::uint64_t backlog_bytes(std::uint32_t partition, const std::string& destination,
                               bool is_effect) const;
+  /// See backlog_ledger::bytes().
+  std::uint64_t backlog_memory() const;
+  /// See backlog_ledger::usage().
+  backlog_usage usage_of_backlog(std::string_view destination, std::string_view entity) const;
   /// Returns the size of the messages that are set aside in `partition`.
   std::uint64_t aside_bytes(std::uint32_t partition) const;
   /// Returns the totals of all partitions, or only of `partition`.
@@ -249,6 +255,7 @@ class work_index {
   std::int64_t reply_retention_ms_;
   mutable std::mutex mutex_;
   std::vector<partition_work> partitions_;
+  backlog_ledger backlogs_;
   flow_admission effect_admission_;
   std::string blocked_;
   std::int64_t effect_updates_ = 0;  ///< See effect_queue::put().

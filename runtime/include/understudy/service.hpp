@@ -156,8 +156,8 @@ class service {
   template <class T, class... Args>
   service& add(std::string name, Args... args);
   /// Sets how many bytes of messages one partition may hold for one receiving partition or effect.
-  /// Beyond the limit, requests that send to that destination are rejected as overloaded. The
-  /// default is 64 MiB.
+  /// Beyond the limit, requests that send to that destination are rejected as overloaded. With or
+  /// without this limit, all backlogs of a node stay within a share of its `memory_max`.
   service& outbox_limit(std::size_t bytes) {
     outbox_bytes_max_ = bytes;
     return *this;
@@ -488,7 +488,7 @@ class service {
   std::vector<request_type> requests_;
   std::vector<periodic_task> periodic_tasks_;
   std::vector<detail::receiver_info> receivers_;
-  std::size_t outbox_bytes_max_ = 64u << 20;
+  std::size_t outbox_bytes_max_ = SIZE_MAX;
   std::chrono::milliseconds reply_retention_ = std::chrono::hours{24};
   partition_key_function partition_key_ = nullptr;
   bool has_captures_ = false;

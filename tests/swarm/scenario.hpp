@@ -5,6 +5,7 @@
 /// or cluster_operator.cpp, or a kind to the simulator's fault_kinds.cpp.
 
 #include "runtime/simulation/faults/fault_plan.hpp"
+#include "tests/swarm/backlog_drill.hpp"
 #include "tests/swarm/cluster_file.hpp"
 
 #include "tests/swarm/work.capnp.h"
@@ -108,6 +109,8 @@ struct scenario {
   bool poisons_storm = false;
   /// True if the operator finally rolls out a bad file, and takes it back (rollback_drill.hpp).
   bool regrets_rollout = false;
+  /// Set if a further cluster finally builds up a backlog of sends.
+  std::optional<backlog_plan> backlog;
   // The final drills of crash_drills.hpp.
   bool adds_singleton = false;
   bool repeats_poison = false;

@@ -136,6 +136,7 @@ class trial {
       require_progress(cluster_, admin_, "rollback", copy_time());
     }
     run_crash_drills(draw);
+    if (plan_.backlog) require("backlog", find_spreading_backlog(*plan_.backlog));
     if (plan_.starts_copies)
       require("copies",
               find_dialed_original(cluster_, copies_.emplace(plan_), draw.stream("copies")));

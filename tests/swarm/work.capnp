@@ -108,6 +108,17 @@ struct Export {
   enum Ending { succeed @0; reject @1; unavailableOnce @2; throwOnce @3; slow @4; abortOnce @5; }
 }
 
+# See backlog_drill.hpp.
+struct Ship {
+  route @0 :Route;
+  padding @1 :Data;
+  repeats @2 :UInt32;  # For the route `timer`: how many rows the timer exports.
+  sender @3 :Text;
+
+  enum Route { effect @0; actor @1; message @2; timer @3; deadLetter @4; }
+}
+struct ShipDue { row @0 :Ship; }
+
 # See monitor_trial.hpp.
 struct SetMonitor { id @0 :UInt64; }
 struct CancelMonitor { id @0 :UInt64; }

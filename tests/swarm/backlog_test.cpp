@@ -1,0 +1,26 @@
+// Walks the cases of the backlog drill, of which the swarm's fixed seeds draw only a few.
+#include "tests/swarm/backlog_drill.hpp"
+
+#include <gtest/gtest.h>
+
+namespace understudy::swarm {
+namespace {
+
+TEST(Backlogs, BehindAnOutageStopNoOtherService) {
+  for (const auto each : capnp::Schema::from<Ship::Route>().getEnumerants()) {
+    const backlog_plan plan{.partitions = 12, .route = static_cast<Ship::Route>(each.getOrdinal())};
+    EXPECT_EQ(find_spreading_backlog(plan), "") << to_string(plan);
+  }
+}
+
+TEST(Backlogs, BehindABadRowStopNoOtherEntityAlsoAfterARestart) {
+  for (const auto each : capnp::Schema::from<Ship::Route>().getEnumerants()) {
+    const backlog_plan plan{.route = static_cast<Ship::Route>(each.getOrdinal()),
+                            .has_bad_row = true,
+                            .restarts = true};
+    EXPECT_EQ(find_spreading_backlog(plan), "") << to_string(plan);
+  }
+}
+
+}  // namespace
+}  // namespace understudy::swarm

@@ -278,7 +278,15 @@ bool speculation::add(message::Request::Reader request) {
   const auto key = text_of(call.getKey());
   const auto work = running_work::of_request(handler->label, key, sender_id{request.getSender()});
   if (check_parked(host_.node(), work)) return false;
-  return add({*entity, key}, input_of_call(call, *handler, request.getIsFromProgram()), work);
+
+  // The retry of a call that has opened a request runs no handler, even after its key has expired.
+  const auto input = input_of_call(call, *handler, request.getIsFromProgram());
+  if (!input.request_id.empty()) {
+    const outbox records{*environment_, *base_};
+    const auto name = owner_name(entity->name, key) + input.request_id;
+    if (records.get(section::request, name) || records.get(section::reply, name)) return true;
+  }
+  return add({*entity, key}, input, work);
 }
 
 std::optional<transaction_result> speculation::commit(const entity_run& entity,

@@ -112,14 +112,18 @@ void handle_submit_batch(leader_actor* self, const frame& encoded, const sender&
   }
 
   // The scheduler executes the batch in slices, between which the leadership may end.
-  self->state.requests.submit(*self, encoded, from, [self](request_slice& slice) {
+  const auto execute = [self](request_slice& slice) {
     if (self->is_ending() || redirects(self, slice.batch())) {
       abandon_batch(self, slice);
       return;
     }
     self->state.quiescence.unquiesce();
     execute_slice(self, slice);
-  });
+  };
+  const auto is_retry = [self](auto batch, auto request) {
+    return self->state.batch->is_retry(session_id{batch.getSession()}, request);
+  };
+  self->state.requests.submit(*self, encoded, from, execute, is_retry);
 }
 
 void handle_open_session(leader_actor* self, message::OpenSession::Reader request,

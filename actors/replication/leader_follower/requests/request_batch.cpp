@@ -282,6 +282,16 @@ log_index request_batch::required_commit_of(const std::vector<reply_type>& repli
 
 // -- Answering one request
 
+bool request_batch::is_retry(session_id session, message::Request::Reader request) {
+  const request_sequence sequence{request.getSequence()};
+  const bool has_outcome = sequence < uncommitted_.first_open(session) ||
+                           uncommitted_.find_reply(session, sequence) != nullptr ||
+                           uncommitted_.rejected().find(session, sequence) != nullptr;
+  if (has_outcome) return true;
+  const auto key = scoped_idempotency_key(node_, group_.service, request);
+  return key != 0 && (uncommitted_.find_key(key) || may_have_forgotten_key(request));
+}
+
 /// Answers one request: with its earlier answer if it is a retry, and otherwise by its handler.
 request_batch::reply_type request_batch::execute_one(session_id session,
                                                      message::Request::Reader request,

@@ -68,6 +68,9 @@ class request_batch {
   /// log and return the index of the following entry.
   pending_reply execute(request_slice& slice, understudy::epoch epoch, log_index next_index,
                         batch_limits limits, const std::function<log_index()>& flush_entry);
+  /// Returns true if execute() would answer `request` from an earlier attempt, without its handler.
+  /// Throws like scoped_idempotency_key().
+  bool is_retry(session_id session, message::Request::Reader request);
   /// Adds a new client session to the log entry being built and returns the reply. If that entry
   /// cannot hold another session, the reply contains no message, and the client retries.
   pending_reply open_session(message::OpenSession::Reader request, const sender& from,

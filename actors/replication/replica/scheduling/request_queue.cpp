@@ -25,8 +25,8 @@ request_scheduler& request_queue::attach(node_actor& self) {
 }
 
 void request_queue::submit(node_actor& self, const frame& batch, const sender& client,
-                           slice_function execute) {
-  attach(self).submit(*this, batch, client, std::move(execute));
+                           slice_function execute, retry_predicate is_retry) {
+  attach(self).submit(*this, batch, client, std::move(execute), std::move(is_retry));
 }
 
 void request_queue::submit(node_actor& self, single_request request) {

@@ -20,6 +20,9 @@ struct node_context;
 /// rest of the batch is dropped without a reply, and the client retries.
 using slice_function = std::function<void(request_slice&)>;
 
+/// Returns true if a request of a batch is a retry that the replica answers without its handler.
+using retry_predicate = std::function<bool(message::SubmitBatch::Reader, message::Request::Reader)>;
+
 /// The total wait that a request of a closed connection is allowed. The client may have closed only
 /// its sending side, or may want no reply, so a node that keeps up must execute the request.
 inline constexpr duration wait_after_disconnect = std::chrono::milliseconds{200};
@@ -45,7 +48,9 @@ class request_queue {
 
   /// Calls `execute` for the slices of the SubmitBatch `batch`, always in the context of `self`,
   /// which must own this queue. The first slice runs immediately unless the node is busy.
-  void submit(node_actor& self, const frame& batch, const sender& client, slice_function execute);
+  /// A replica that runs parallel handlers passes `is_retry`, so that no retry runs ahead.
+  void submit(node_actor& self, const frame& batch, const sender& client, slice_function execute,
+              retry_predicate is_retry = {});
   /// Runs `request` in the context of `self`: immediately, unless the node is busy.
   void submit(node_actor& self, single_request request);
   /// Passes all waiting requests to their functions now, in one slice per batch. Call when the

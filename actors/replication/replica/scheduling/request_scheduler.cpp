@@ -76,17 +76,27 @@ const rejection* reason_to_stop_waiting(const request_run& run, time_point now) 
   return now >= run.batch->deadline ? &deadline_passed : nullptr;
 }
 
+/// Adds the requests [begin, end) of `batch` to `wave`. Returns false if the wave ends among them.
+bool add_to_wave(entities::speculation& wave, const scheduled_batch& batch,
+                 message::SubmitBatch::Reader header, unsigned begin, unsigned end) {
+  const auto requests = header.getRequests();
+  for (auto i = begin; i < end; ++i) {
+    const bool runs_handler = !batch.is_retry || !batch.is_retry(header, requests[i]);
+    if (runs_handler && !wave.add(requests[i])) return false;
+  }
+  return true;
+}
+
 /// The first slice of a batch that has found no other requests waiting.
 class first_slice final : public request_slice {
  public:
-  first_slice(message::SubmitBatch::Reader header, const sender& from, const node_context& node,
-              time_point end)
-      : request_slice(header, from),
+  first_slice(message::SubmitBatch::Reader header, const scheduled_batch& scheduled,
+              const node_context& node, time_point end)
+      : request_slice(header, scheduled.client),
         requests_(header.getRequests()),
         clock_(*node.ports.clock),
-        ahead_(*node.entity_host, end, [this] {
-          for (auto i = taken_; i < requests_.size(); ++i)
-            if (!ahead_.add(requests_[i])) break;
+        ahead_(*node.entity_host, end, [this, &scheduled] {
+          add_to_wave(ahead_, scheduled, batch(), taken_, requests_.size());
         }) {}
 
   std::optional<sliced_request> next() override {
@@ -203,7 +213,7 @@ request_scheduler::request_scheduler(const node_context& node)
 // -- Arrival
 
 void request_scheduler::submit(request_queue& owner, const frame& encoded, const sender& client,
-                               slice_function execute) {
+                               slice_function execute, retry_predicate is_retry) {
   const auto& node = owner.actor_->node();
   const auto now = node.ports.clock->now();
   opened_frame opened{encoded};
@@ -223,13 +233,16 @@ void request_scheduler::submit(request_queue& owner, const frame& encoded, const
 
   // The fast path: execute at once. Nothing needs to be remembered if the replica has dropped the
   // batch, or has finished it quickly.
-  scheduled_batch batch{
-      .owner = &owner, .encoded = encoded, .client = client, .execute = std::move(execute)};
+  scheduled_batch batch{.owner = &owner,
+                        .encoded = encoded,
+                        .client = client,
+                        .execute = std::move(execute),
+                        .is_retry = std::move(is_retry)};
   batch.arrived_at = now;
   batch.deadline = deadline_of(node, batch, header, now);
   unsigned position = 0;
   if (may_run_at_once(now) && now < batch.deadline) {
-    first_slice slice{header, client, node, now + slice_time - debt_};
+    first_slice slice{header, batch, node, now + slice_time - debt_};
     batch.execute(slice);
     charge(node, now);
     position = slice.taken();
@@ -468,10 +481,7 @@ void request_scheduler::look_ahead(const request_queue& owner, entities::specula
     if (!is_own_batch || reason_to_stop_waiting(run, now) != nullptr) return false;
 
     opened_frame opened{run.batch->encoded};
-    const auto requests = opened.body<message::SubmitBatch>().getRequests();
-    for (auto i = run.begin; i < run.end; ++i)
-      if (!wave.add(requests[i])) return false;
-    return true;
+    return add_to_wave(wave, *run.batch, opened.body<message::SubmitBatch>(), run.begin, run.end);
   });
 }
 

@@ -43,6 +43,7 @@ struct scheduled_batch {
   frame encoded;  ///< Empty once no request of the batch waits.
   sender client;
   slice_function execute;
+  retry_predicate is_retry = {};
   batch_progress progress = {};
   time_point arrived_at = {};
   time_point deadline = {};
@@ -62,7 +63,7 @@ class request_scheduler {
 
   /// See the functions of request_queue.
   void submit(request_queue& owner, const frame& encoded, const sender& client,
-              slice_function execute);
+              slice_function execute, retry_predicate is_retry);
   void submit(request_queue& owner, single_request request);
   void flush(request_queue& owner);
   void remove(request_queue& owner);

@@ -169,6 +169,26 @@ TEST_F(ParallelHandlers, RunOnceForCallsMessagesAndTimers) {
   EXPECT_EQ(totals(), (table_sizes{key_count + 1, key_count + 1, key_count + 1}));
 }
 
+TEST_F(ParallelHandlers, DoNotRunForRetriesAmongNewCalls) {
+  const auto pay_with_key = [this](unsigned key) {
+    const auto fill = [](auto request) { request.setTo("payee"); };
+    return cluster_.client_at(entrance_).call<Forward>(ref_of(key), fill,
+                                                       {.idempotency_key = 1 + key});
+  };
+  warm_up();
+  for (unsigned key = 1; key < key_count; key += 2) ASSERT_TRUE(pay_with_key(key).wait().done());
+  cluster_.advance(2s);
+  handler_runs = 0;
+  const auto commits_before = parallel_commits();
+
+  payments started;
+  for (unsigned key = 0; key < key_count; ++key) started.push_back(pay_with_key(key));
+  for (const auto& each : started) EXPECT_TRUE(each.wait().done());
+  cluster_.advance(2s);
+  EXPECT_EQ(handler_runs, 3 * key_count / 2);
+  EXPECT_GT(parallel_commits() - commits_before, key_count / 2);
+}
+
 TEST_F(ParallelHandlers, RunOnceIfTheyStartFlows) {
   const auto start = [this](unsigned key) {
     return cluster_.client_at(entrance_).call<flows::Start>(us::ref<checkout>{std::to_string(key)});

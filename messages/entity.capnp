@@ -71,6 +71,7 @@ struct StoredMessage {
   isBroughtForward @39 :Bool;  # For an effect: true from an operator's `pending retry` until the next failure.
   sequenceNumber @40 :UInt64;  # For an effect that runs in order: see effect::sequence_number().
   nonce @41 :UInt64;         # For a timer: the random part of the ids of its handler's effects. 0 in release 0.1.0.
+  hasThrown @42 :Bool;       # For a send to a plain actor: true if the last failed attempt has failed its instance.
 
   enum Purpose {
     work @0;                 # For a handler of the program.
@@ -286,6 +287,7 @@ struct OutboxRequest {
       attempt @23 :UInt32;   # Counts from 1.
       failure @24 :Text;
       delayMillis @27 :UInt32;  # The time until the next attempt.
+      hasThrown @32 :Bool;   # See StoredMessage.hasThrown.
     }
     extendLimits :group {    # Before a hold ends, see held_work.hpp. The reply has the next cursor.
       sinceMillis @30 :Int64;
@@ -335,6 +337,7 @@ struct ActorRequest {
   sendId @14 :Text;          # These three fields are set for a send of an entity. See request_origin.
   sequenceNumber @15 :UInt64;
   work @17 :UInt64;
+  runsAlone @19 :Bool;       # See request_origin::runs_alone.
   instance @16 :UInt64;      # Unless 0, only the instance with this MonitorAttached.instance may run the call.
 }
 
@@ -398,7 +401,8 @@ struct InstanceEndedAck {
 }
 
 struct RunningEffects {
-  # Tells the relays on the other replicas not to start these effects for a while.
+  # Tells the relays on the other replicas not to start these effects for a while. Without names,
+  # it asks them for such reports, because the sender has begun to drive the partition.
   partition @0 :UInt32;
   names @1 :List(Data);      # The names of the effects' records.
 }

@@ -265,10 +265,12 @@ class actor_proxy final : public node_actor {
     const attempt_id attempt{from.node,       request.getStart(), request.getSlot(),
                              request.getId(), request.getOrder(), request.getPrevious()};
 
-    // The timeout comes from a peer, and decides how long this node keeps the reply.
-    const auto timeout = std::min<duration>(
-        std::chrono::milliseconds{request.getTimeoutMillis()},
-        std::max<duration>(detail::call_timeout_max, node().timing.request_timeout));
+    // The timeout comes from a peer, and decides how long this node keeps the reply. Only a
+    // send may take longer than a call.
+    duration timeout = std::chrono::milliseconds{request.getTimeoutMillis()};
+    if (!request.hasSendId())
+      timeout = std::min(
+          timeout, std::max<duration>(detail::call_timeout_max, node().timing.request_timeout));
     const auto at = now();
     const auto deadline = at + timeout;
 

@@ -62,8 +62,9 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
   sender_ = sender_id{request.getSender()};
   instance_ = request.getInstance();
   if (request.hasCaller() || request.hasSendId())
-    origin_ = share_origin({entities::read_caller(request.getCaller()), request.getSendId(),
-                            request.getSequenceNumber(), request.getWork()});
+    origin_ =
+        share_origin({entities::read_caller(request.getCaller()), request.getSendId(),
+                      request.getSequenceNumber(), request.getWork(), request.getRunsAlone()});
   body_ = {request.getBody(), std::move(opened)};
 }
 
@@ -181,6 +182,8 @@ void actor_request::pass_on(const call_outcome& failed) {
   else if (failed.kind != outcome_kind::rejected)
     own = {outcome_kind::unknown,
            is_handler_bug(failed.reason) ? failed.reason : message::Reason::NONE, failed.text};
+  else if (is_send() && failed.reason == message::Reason::OVERLOADED)
+    own.reason = failed.reason;  // The send waits for room, such as for its job.
   else if (http_status_of(failed.kind, failed.reason) >= service_unavailable)
     own.reason = message::Reason::UNAVAILABLE;
   else if (failed.reason == message::Reason::PARKED)  // That would say that no handler has run.

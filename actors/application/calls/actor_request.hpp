@@ -75,6 +75,9 @@ class actor_request final : public detail::running_request {
   }
   sender_id sender() const { return sender_; }
   const detail::shared_origin& origin() const { return origin_; }
+  /// Returns true if the request is an attempt of an entity's send.
+  bool is_send() const { return origin_ && !origin_->send_id.empty(); }
+  time_point arrived_at() const { return arrived_at_; }
   /// See execute_request::instance.
   std::uint64_t instance() const { return instance_; }
   /// Returns the proxy that has delivered the request, which must be open.

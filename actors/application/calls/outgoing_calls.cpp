@@ -58,6 +58,14 @@ constexpr std::uint64_t no_outside_caller = 0;
 /// A tick is followed by a pause of this many times its own length.
 constexpr int pause_per_call_tick = 9;
 
+/// How many of its open sends a backlog repeats in one heartbeat, on average.
+constexpr std::int64_t repeated_sends_per_heartbeat = 8;
+
+/// Returns true if `outcome` only lets an entity's send wait, and so is no failure of the actor.
+bool lets_send_wait(const execute_request& request, const call_outcome& outcome) {
+  return request.send && outcome.reason == message::Reason::OVERLOADED;
+}
+
 }  // namespace
 
 outgoing_calls::outgoing_calls(node_actor& proxy, const std::vector<proxied_actor>& actors,
@@ -232,6 +240,7 @@ void outgoing_calls::transmit(call& pending, time_point now) {
       out.setSendId(send->send_id);
       out.setSequenceNumber(send->sequence_number);
       out.setWork(send->work);
+      out.setRunsAlone(send->runs_alone);
     }
     out.setInstance(pending.request.instance);
     if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
@@ -245,11 +254,8 @@ void outgoing_calls::transmit(call& pending, time_point now) {
   const auto error =
       node().send(sent.instance.node, make_frame<message::ActorRequest>(head, fill, words));
 
-  // Linear backoff, because the instance may hold the request for minutes.
   ++sent.send_count;
-  const auto pause = std::min<duration>(2 * node().timing.heartbeat * sent.send_count,
-                                        node().timing.request_timeout / 4);
-  sent.resend_at = now + transfer_time(has_body ? pending.bytes : 0) + pause;
+  sent.resend_at = next_resend_time(pending, now) + transfer_time(has_body ? pending.bytes : 0);
   // An earlier copy may have arrived, so the failure of a repetition proves nothing.
   if (error == errc::none || sent.send_count > 1) return;
 
@@ -262,6 +268,23 @@ void outgoing_calls::transmit(call& pending, time_point now) {
   // Any other call waits until the link is up, unless the link has no room for it.
   pending.sent.reset();
   if (error == errc::overloaded) refuse(pending, no_room);
+}
+
+/// Returns when to repeat the attempt that was transmitted at `now`, in case a frame was lost.
+time_point outgoing_calls::next_resend_time(const call& pending, time_point now) const {
+  // Linear backoff, because the instance may hold the request for minutes.
+  const auto& timeouts = node().timing;
+  const duration usual_pause_max = timeouts.request_timeout / 4;
+  const auto usual =
+      now + std::min<duration>(2 * timeouts.heartbeat * pending.sent->send_count, usual_pause_max);
+  if (!pending.request.send) return usual;
+
+  // Thousands of sends may be open, so they share one rate. Each still asks before its timeout.
+  const auto rounds =
+      static_cast<std::int64_t>(pending.queue->count) / repeated_sends_per_heartbeat;
+  const time_point shared = now + rounds * timeouts.heartbeat;
+  const auto last_chance = deadline_of(pending) - usual_pause_max;
+  return std::max(usual, std::min(shared, last_chance));
 }
 
 /// Returns the slots of all calls, oldest first. The failure of one call may empty later slots.
@@ -424,7 +447,7 @@ void outgoing_calls::on_spread_answer(call& pending, call_outcome&& outcome, ans
   const auto now = proxy_.now();
   const auto at = pending.sent->instance.node;
   auto& pool = *pending.to.pool;
-  pool.record_outcome(at, outcome, source, now);
+  if (!lets_send_wait(pending.request, outcome)) pool.record_outcome(at, outcome, source, now);
   switch (effect_of_answer(*pending.spread, outcome, source)) {
     case answer_effect::ends_call: break;
     case answer_effect::goes_on:
@@ -568,7 +591,7 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
     node().observed->failures.record_response(to.name);
   // A call with a short timeout of its own may fail on a healthy cluster, and so does not count.
   const auto usual = node().timing.request_timeout;
-  if (ended.timeout < usual) return;
+  if (ended.timeout < usual || lets_send_wait(ended.request, outcome)) return;
   if (is_silent || outcome.reason == Reason::OVERLOADED)
     node().observed->failures.record_failure(to.name, outcome.text, /*lacks_room=*/!is_silent, now);
   if (is_silent) node().observed->failures.record_silence(to.name, now, usual);

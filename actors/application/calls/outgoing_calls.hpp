@@ -117,6 +117,7 @@ class outgoing_calls {
   bool exceeds_limits(const call& added) const;
   void try_send(call& waiting, time_point now);
   void transmit(call& pending, time_point now);
+  time_point next_resend_time(const call& pending, time_point now) const;
   std::vector<std::optional<call>*> in_order();
   void send_waiting();
   void resend_to(node_id other, const receiver* only);

@@ -13,13 +13,15 @@
 // orders it among the effects of other partitions, by this node's clock.
 //
 // Each destination has a fixed number of *permits*, which limit its concurrent attempts. Its queue
-// has two *lines* that share the permits: one for first attempts, and one for retries.
+// has two *lines* that share the permits: one for first attempts, and one for retries. A third line
+// holds the *suspects*, which are sends to a plain actor that have thrown.
 #include "actors/application/entity/effect_runner.hpp"
 
 #include <understudy/entity.hpp>
 
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/entity/attempt_trace.hpp"
+#include "actors/application/plain/send_isolation.hpp"
 #include "runtime/core/calls/actor_options.hpp"
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/config/variables.hpp"
@@ -93,6 +95,7 @@ struct effect_runner::attempt {
   bool is_abandoned = false;  ///< True if the effect has ended before this attempt.
   std::chrono::duration<double, std::milli> requested_delay = {};
   bool may_have_acted = false;  ///< Also covers the simulator's repetition of this attempt.
+  bool has_thrown = false;      ///< See send_verdict::thrown.
   /// True once finish() has tried to commit the result.
   bool has_tried_commit = false;
   result_kind result = result_kind::retry;
@@ -135,14 +138,11 @@ struct effect_runner::attempt {
     conclude_after_exception(host.node(), "the handler threw an exception of an unknown type");
   }
 
-  /// Only the rejection of the actor's own handler is final, also if a write has made its outcome
-  /// unknown. Any other failure may pass.
-  void conclude_call(const entity_host& host, call_outcome&& outcome) {
-    if (outcome.kind == outcome_kind::done)
-      return conclude_with_reply(host, std::move(outcome.reply));
-    const bool is_final =
-        outcome.reason == message::Reason::FAILED || outcome.reason == message::Reason::FORBIDDEN;
-    if (!is_final) return conclude(result_kind::retry, std::move(outcome.text));
+  void conclude_call(const entity_host& host, send_verdict verdict, call_outcome&& outcome) {
+    if (verdict == send_verdict::done) return conclude_with_reply(host, std::move(outcome.reply));
+    has_thrown = verdict == send_verdict::thrown;
+    if (verdict != send_verdict::rejected)
+      return conclude(result_kind::retry, std::move(outcome.text));
     may_have_acted |= outcome.kind != outcome_kind::rejected;
     error_code = std::move(outcome.code);
     conclude(result_kind::rejected, std::move(outcome.text));
@@ -230,23 +230,11 @@ time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions
   }
 
   // Fill the free permits.
+  std::vector<effect_id> permitted;
+  for (const auto& [destination, from] : senders)
+    next = std::min(next, fill_permits(destination, from, permitted));
   std::map<std::uint32_t, std::vector<std::string>> claimed;  // By partition.
-  for (const auto& [destination, from] : senders) {
-    const auto limit = permit_count(destination);
-    const auto& used = permits_[destination];
-    while (used.total() < limit) {
-      auto id = claim_permit(destination, from);
-      if (!id) break;
-      claimed[id->first].push_back(std::move(id->second));
-    }
-
-    // Without a free permit, no wake-up is needed: release() wakes the relay.
-    for (const auto partition : from)
-      with_queue(partition, destination, [&](effect_queue& queue) {
-        queue.note_permits_filled();
-        if (used.total() < limit) next = std::min(next, queue.next_wake());
-      });
-  }
+  for (auto& [partition, name] : permitted) claimed[partition].push_back(std::move(name));
 
   // The index has only the names of the effects, so read their records.
   for (const auto& [partition, names] : claimed) {
@@ -260,28 +248,63 @@ time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions
   return next;
 }
 
-std::optional<effect_runner::effect_id> effect_runner::claim_permit(
-    const std::string& destination, const std::vector<std::uint32_t>& partitions) {
-  auto& used = permits_.at(destination);
-  for (const auto line : used.turns())
-    while (const auto head = find_head(destination, line, partitions)) {
-      const auto& [id, rank] = *head;
-      // Hiding the head lets the next find_head() see the effect behind it.
-      hold(id, effect_lease);
-      // A slow attempt has outlasted its hold, and so has reappeared in the queue.
-      if (active_.contains(id)) continue;
+time_point effect_runner::fill_permits(const std::string& destination,
+                                       const std::vector<std::uint32_t>& partitions,
+                                       std::vector<effect_id>& claimed) {
+  const auto now = relay_.now();
+  // A send waits for an instance for almost a request timeout, before it is refused.
+  const send_window open_wide{permit_count(destination), relay_.node().timing.request_timeout};
+  auto& used = permits_.try_emplace(destination, permit_usage{open_wide}).first->second;
+  const auto claim = [&](effect_line line) {
+    auto id = claim_permit(destination, line, partitions);
+    if (id) claimed.push_back(std::move(*id));
+    return id.has_value();
+  };
 
-      // The generation later tells an ended effect from a reset index (stop_ended_attempts()).
-      const auto generation =
-          owner_.index.with(id.first, [](const partition_work& work) { return work.generation; });
-      active_.emplace(id, active_effect{.fetched_at = relay_.now(),
-                                        .generation = generation,
-                                        .line = line,
-                                        .is_ranked = rank != effect_queue::unranked});
-      ++used.of(line);
-      used.last = line;
-      return id;
-    }
+  const auto limit = used.window.size_at(now);
+  while (used.total() < limit) {
+    const auto [first, second] = used.turns();
+    if (!claim(first) && !claim(second)) break;
+  }
+  const bool are_suspects_paused = now < used.suspects_paused_until;
+  if (used.suspects == 0 && !are_suspects_paused) claim(effect_line::suspects);
+
+  // release() wakes the relay, so only the passing of time needs a wake-up. A suspect needs none of
+  // the window's permits, and may be the next effect that is due.
+  auto next = used.window.next_growth();
+  if (are_suspects_paused) next = std::min(next, used.suspects_paused_until);
+  for (const auto partition : partitions)
+    with_queue(partition, destination, [&](effect_queue& queue) {
+      queue.note_permits_filled();
+      if (used.total() < limit || queue.has_failures()) next = std::min(next, queue.next_wake());
+    });
+  return next;
+}
+
+std::optional<effect_runner::effect_id> effect_runner::claim_permit(
+    const std::string& destination, effect_line line,
+    const std::vector<std::uint32_t>& partitions) {
+  while (const auto head = find_head(destination, line, partitions)) {
+    const auto& [id, rank] = *head;
+    // Hiding the head lets the next find_head() see the effect behind it.
+    hold(id, effect_lease);
+    // A slow attempt has outlasted its hold, and so has reappeared in the queue.
+    if (active_.contains(id)) continue;
+
+    // The generation later tells an ended effect from a reset index (stop_ended_attempts()).
+    const auto generation =
+        owner_.index.with(id.first, [](const partition_work& work) { return work.generation; });
+    const auto now = relay_.now();
+    active_.emplace(id, active_effect{.fetched_at = now,
+                                      .overdue_at = now + relay_.node().timing.stall_timeout,
+                                      .generation = generation,
+                                      .line = line,
+                                      .is_ranked = rank != effect_queue::unranked});
+    auto& used = permits_.at(destination);
+    ++used.of(line);
+    if (line != effect_line::suspects) used.last = line;
+    return id;
+  }
   return std::nullopt;
 }
 
@@ -299,33 +322,58 @@ std::optional<std::pair<effect_runner::effect_id, std::int64_t>> effect_runner::
 
 // -- Telling other replicas what runs here
 
-/// Reports the running effects once per heartbeat, so that a new leader does not start them again.
 void effect_runner::schedule_report() {
   if (is_idle()) return;
-  const auto& node = relay_.node();
-  report_timer_.start_unless_running(relay_, node.timing.heartbeat, [this, &node] {
-    // A stalled attempt is left out, so that another node may take its effect over.
-    std::map<std::uint32_t, std::vector<capnp::Data::Reader>> running;
-    for (const auto& [id, effect] : active_)
-      if (relay_.now() - effect.fetched_at < node.timing.stall_timeout)
-        running[id.first].push_back(data_of(id.second));
-
-    // Any other replica of the partition may be its next leader.
-    const auto view = node.view();
-    for (const auto& each : running)
-      for (const auto replica : view->replicas_of(owner_.name(), each.first))
-        if (replica != node.id)
-          (void)relay_.send_frame<message::RunningEffects>(
-              {replica, relay_.key()}, {}, [&](auto report) {
-                report.setPartition(each.first);
-                report.setNames(kj::arrayPtr(each.second.data(), each.second.size()));
-              });
+  report_timer_.start_unless_running(relay_, relay_.node().timing.heartbeat, [this] {
+    report_running();
     schedule_report();
   });
 }
 
+/// Reports the running effects of the partitions that another node may drive by now, so that it
+/// does not start them again. That node waits for an election timeout before it starts any.
+void effect_runner::report_running() {
+  const auto now = relay_.now();
+  std::erase_if(reports_wanted_until_, [now](const auto& each) { return each.second <= now; });
+  for (auto first = active_.begin(); first != active_.end();) {
+    const auto partition = first->first.first;
+    const auto last = active_.lower_bound({partition + 1, ""});
+    const bool is_driven = owner_.index.with(partition, [](auto& work) { return work.is_driven; });
+    if (!is_driven || reports_wanted_until_.contains(partition)) {
+      // A stalled attempt is left out, so that the other node may take its effect over.
+      std::vector<capnp::Data::Reader> names;
+      for (auto each = first; each != last; ++each)
+        if (now < each->second.overdue_at) names.push_back(data_of(each->first.second));
+      if (!names.empty()) send_report(partition, names);
+    }
+    first = last;
+  }
+}
+
+/// Any other replica of the partition may be its next driver.
+void effect_runner::send_report(std::uint32_t partition,
+                                const std::vector<capnp::Data::Reader>& names) {
+  const auto& node = relay_.node();
+  const auto view = node.view();
+  const auto fill = [&](message::RunningEffects::Builder report) {
+    report.setPartition(partition);
+    report.setNames(kj::arrayPtr(names.data(), names.size()));
+  };
+  for (const auto replica : view->replicas_of(owner_.name(), partition))
+    if (replica != node.id)
+      (void)relay_.send_frame<message::RunningEffects>({replica, relay_.key()}, {}, fill);
+}
+
+void effect_runner::ask_for_reports(std::uint32_t partition) {
+  send_report(partition, /*names=*/{});
+}
+
 void effect_runner::on_running_elsewhere(message::RunningEffects::Reader report) {
   if (report.getPartition() >= owner_.partitions) return;
+  // By the end of that time, this node has noticed by itself that it no longer drives.
+  if (report.getNames().size() == 0)
+    reports_wanted_until_[report.getPartition()] =
+        relay_.now() + relay_.node().timing.request_timeout;
   for (const auto name : report.getNames())
     hold({report.getPartition(), std::string{text_of(name)}},
          relay_.node().timing.heartbeat_timeout);
@@ -445,14 +493,12 @@ void effect_runner::call_actor(const effect_id& id, const std::shared_ptr<attemp
                                const detail::receiver_info& actor, work_id work) {
   const auto& node = relay_.node();
   const stored_message pending{started->record};
-  const auto on_outcome = [this, id, started, to = relay_.address()](call_outcome&& outcome) {
+  const auto on_outcome = [this, id, started, to = relay_.address(),
+                           is_caf_actor = actor.is_caf_actor](call_outcome&& outcome) {
+    const auto verdict = judge_send(outcome, is_caf_actor);
     post(caf::actor_cast<caf::actor>(to),
-         task{[this, id, started, ended = std::move(outcome)]() mutable {
-           // As for a parked effect, waiting uses up no attempt.
-           if (ended.kind == outcome_kind::rejected && ended.reason == message::Reason::PARKED)
-             return defer(id, started->now_ms, effect_lease);
-           started->conclude_call(*relay_.node().entity_host, std::move(ended));
-           on_attempt(id, started);
+         task{[this, id, started, verdict, ended = std::move(outcome)]() mutable {
+           on_call_ended(id, started, verdict, std::move(ended));
          }});
   };
   execute_request call{.type = pending->getType(),
@@ -462,26 +508,75 @@ void effect_runner::call_actor(const effect_id& id, const std::shared_ptr<attemp
                        .send = std::make_shared<const detail::request_origin>(
                            detail::request_origin{.send_id = pending->getEffectId(),
                                                   .sequence_number = started->sequence_number,
-                                                  .work = work})};
+                                                  .work = work,
+                                                  .runs_alone = pending->getHasThrown()})};
   call.body->getRoot<capnp::AnyPointer>().set(
       *stored_record<capnp::AnyPointer>{pending->getBody()});
 
-  // The handler has as much time as an effect's, but must not start after the deadline.
+  // The handler has the time until the deadline, or else as much as an effect's. The call always
+  // ends by itself, so only a commit that fails for long can make the attempt overdue.
+  constexpr std::chrono::milliseconds timeout_max{UINT32_MAX};  // What an ActorRequest can carry.
   auto& timeout = call.options.timeout;
-  timeout =
-      std::min<std::chrono::milliseconds>(node.timing.stall_timeout, detail::call_timeout_max);
+  timeout = node.timing.stall_timeout;
   if (pending->getDueMillis() != 0)
-    timeout = std::min(timeout, (pending->getDueMillis() - started->now_ms) * 1ms);
+    timeout = std::min(timeout_max, (pending->getDueMillis() - started->now_ms) * 1ms);
+  active_.at(id).overdue_at += timeout;
 
   call.node = text_of(pending->getReceiver().getKey());
   if (call.node.empty()) call.node = detail::any_node;  // The proxy ignores this for a singleton.
-  started->trace = attempt_trace::start(node, *pending, started->number);
+  // The number bounds the spans of a send, so it must also grow while the send waits.
+  const auto tries = uncounted_tries_.find(id);
+  const auto waits = tries == uncounted_tries_.end() ? 0 : tries->second.all;
+  started->trace = attempt_trace::start(node, *pending, started->number + waits);
   if (started->trace) call.options.traceparent = started->trace->traceparent();
 
   if (const auto proxy = node.registry->find(actor_proxy_key()))
     start_actor_call(proxy, actor.name, std::move(call));
   else
     call.callback({outcome_kind::rejected, message::Reason::STOPPING, "the node is not serving"});
+}
+
+void effect_runner::on_call_ended(const effect_id& id, const std::shared_ptr<attempt>& ended,
+                                  send_verdict verdict, call_outcome&& outcome) {
+  if (!uses_attempt(verdict)) return wait_for_actor(id, *ended, verdict, outcome.text);
+  if (verdict != send_verdict::thrown)
+    permits_.find(effect_destination(id.second))->second.window.on_handled(relay_.now());
+  ended->conclude_call(*relay_.node().entity_host, verdict, std::move(outcome));
+  on_attempt(id, ended);
+}
+
+void effect_runner::wait_for_actor(const effect_id& id, attempt& ended, send_verdict verdict,
+                                   const std::string& cause) {
+  ended.length = relay_.now() - ended.started_at;
+  report_attempt(ended, "postponed");
+  const auto now_ms = ended.now_ms + ended.length / 1ms;
+  auto& tries = uncounted_tries_[id];
+  ++tries.all;
+
+  if (verdict == send_verdict::parked) return defer(id, now_ms, effect_lease);
+  if (verdict == send_verdict::interrupted) {
+    // The delay grows, because the send may be what ends the instance, as through spawn().
+    const auto delay = backoff{effect_backoff_min, effect_backoff_max}.delay(tries.interrupted);
+    ++tries.interrupted;
+    return defer(id, now_ms, delay);
+  }
+
+  // Unlike a busy actor, an absent one may need the operator.
+  const std::string destination{effect_destination(id.second)};
+  if (verdict == send_verdict::absent)
+    client_.report_blocked("the effect " + destination + " waits for its receiver: " +
+                               cause.substr(0, reported_error_bytes_max),
+                           detail::send_retry_delay, {}, active_.at(id).sender,
+                           [this, destination] { return has_pending_effects(destination); });
+
+  // The sends behind this one wait too. An instance that refuses a suspect may well take others.
+  const auto line = active_.at(id).line;
+  defer(id, now_ms, detail::send_retry_delay);
+  auto& used = permits_.at(destination);
+  if (line == effect_line::suspects)
+    used.suspects_paused_until = relay_.now() + detail::send_retry_delay;
+  else
+    used.window.on_refused(used.total(), relay_.now());
 }
 
 // -- Committing the result
@@ -546,29 +641,30 @@ void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& e
     if (!is_committed) failures_[id] = ended->number;
     back_off(id, ended->number, ended->now_ms + ended->length / 1ms, delay);
   };
-  commit_failure(id, ended->number, shortened(ended->content), relay_.now() + delay, after_commit);
+  commit_failure(id, {ended->number, shortened(ended->content), ended->has_thrown},
+                 relay_.now() + delay, after_commit);
 }
 
 /// If the commit fails, as on a full disk, the backoff still runs, but only in this node's memory.
 /// An operator could neither see nor shorten it. The commit of a long backoff is therefore
 /// repeated.
-void effect_runner::commit_failure(const effect_id& id, std::uint32_t number,
-                                   const std::string& error, time_point retry_at,
-                                   std::function<void(bool)> then) {
+void effect_runner::commit_failure(const effect_id& id, const failed_attempt& failure,
+                                   time_point retry_at, std::function<void(bool)> then) {
   client_.submit(
       id.first,
       [&](auto request) {
-        auto failure = request.initFailEffect();
-        failure.setKey(data_of(id.second));
-        failure.setAttempt(number);
-        failure.setDelayMillis(detail::delay_ms(retry_at - relay_.now()));
-        failure.setFailure(error);
+        auto out = request.initFailEffect();
+        out.setKey(data_of(id.second));
+        out.setAttempt(failure.number);
+        out.setDelayMillis(detail::delay_ms(retry_at - relay_.now()));
+        out.setFailure(failure.error);
+        out.setHasThrown(failure.has_thrown);
       },
-      [this, id, number, error, retry_at, then](const outbox_reply* reply) {
+      [this, id, failure, retry_at, then](const outbox_reply* reply) {
         const bool is_long_delay = relay_.now() + effect_backoff_max < retry_at;
         if (reply == nullptr && is_long_delay && is_pending(id))
-          relay_.after(effect_backoff_max, [this, id, number, error, retry_at] {
-            commit_failure(id, number, error, retry_at, [](bool) {});
+          relay_.after(effect_backoff_max, [this, id, failure, retry_at] {
+            commit_failure(id, failure, retry_at, [](bool) {});
           });
         then(reply != nullptr);
       });
@@ -684,6 +780,13 @@ bool effect_runner::is_pending(const effect_id& id) const {
   return is_found;
 }
 
+bool effect_runner::has_pending_effects(std::string_view destination) const {
+  bool is_found = false;
+  for (std::uint32_t partition = 0; partition < owner_.partitions && !is_found; ++partition)
+    with_queue(partition, destination, [&](const effect_queue&) { is_found = true; });
+  return is_found;
+}
+
 bool effect_runner::has_failing_effects(std::string_view destination) const {
   bool is_found = false;
   for (std::uint32_t partition = 0; partition < owner_.partitions && !is_found; ++partition)
@@ -710,15 +813,18 @@ void effect_runner::stop_ended_attempts() {
 void effect_runner::tick() {
   // A thread cannot be killed, so only the operator can help an attempt that never returns.
   for (const auto& [id, effect] : active_)
-    if (relay_.now() - effect.fetched_at > relay_.node().timing.stall_timeout)
+    if (relay_.now() > effect.overdue_at)
       client_.report_stuck("an attempt of the effect " +
                            std::string{effect_destination(id.second)} + " for " + effect.sender +
                            " has exceeded stall_timeout_ms; give its outside calls a timeout");
 
   std::erase_if(failures_, [this](const auto& each) { return !is_pending(each.first); });
+  std::erase_if(uncounted_tries_, [this](const auto& each) { return !is_pending(each.first); });
   // A send can name any node, so the destinations of plain actors must not accumulate.
-  std::erase_if(permits_, [](const auto& each) {
-    return each.second.total() == 0 && each.first.ends_with(']');
+  std::erase_if(permits_, [this](const auto& each) {
+    const auto& [destination, used] = each;
+    const bool is_unused = used.total() + used.suspects == 0 && !has_pending_effects(destination);
+    return is_unused && destination.ends_with(']');
   });
   std::erase_if(meters_, [this](const auto& each) {
     return owner_.index.effect_load(each.first) == queue_load::idle;

@@ -263,10 +263,13 @@ class relay final : public node_actor {
   /// Brings partition_progress::driver_since up to date, and returns is_driver().
   bool update_driver(std::uint32_t partition) {
     auto& since = partitions_[partition].driver_since;
-    if (!is_driver(partition))
+    if (!is_driver(partition)) {
       since.reset();
-    else if (!since)
+    } else if (!since) {
       since = now();
+      // A leader learns that it is deposed. With several writers, nothing tells the last driver.
+      if (owner_.is_multi_writer) effects_.ask_for_reports(partition);
+    }
     owner_.index.with(partition, [&](auto& work) { work.is_driven = since.has_value(); });
     return since.has_value();
   }

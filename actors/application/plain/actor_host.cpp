@@ -35,6 +35,14 @@ std::optional<parked_work> check_own_code(const node_context& node, const receiv
   return receiver.is_caf_actor ? check_paused(node, work_of_caf_actors) : std::nullopt;
 }
 
+send_isolation::periods isolation_periods(const timing& timeouts) {
+  // An election timeout is several round trips.
+  return {.turn_min = timeouts.election_timeout_min,
+          .retry = send_retry_delay + timeouts.heartbeat_timeout,
+          .patience = timeouts.stall_timeout,
+          .run_max = call_timeout_max};
+}
+
 }  // namespace
 
 running_work work_of_actor(const receiver_info& receiver) {
@@ -57,7 +65,8 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
     : node_actor(config, std::move(context)),
       receiver_(std::move(receiver)),
       object_(std::move(object)),
-      epoch_(start.epoch) {
+      epoch_(start.epoch),
+      isolation_(isolation_periods(node().timing), now()) {
   // Running in time slices makes calls between actors cheap. It does not suit the actor of a TCP
   // connection: the requests that one poll has read would be split over several log entries.
   if (dynamic_cast<connection*>(object_.get()) == nullptr) run_in_slices();
@@ -297,6 +306,10 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     return request->finish(
         call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
                      receiver_.name + " on " + node().name + " has too many suspended handlers"});
+  if (request->is_send() && !admit_send(request))
+    return request->finish(call_outcome{
+        outcome_kind::rejected, message::Reason::OVERLOADED,
+        receiver_.name + " on " + node().name + " keeps a send that has thrown apart from others"});
 
   // From here on, the request counts as started, and will not be passed to another instance. A
   // request that has crashed nodes is still rejected.
@@ -337,6 +350,31 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     invoke(reply.message);
     return true;
   });
+}
+
+/// Returns false if `send` must wait in its outbox. See send_isolation.hpp.
+bool actor_host::admit_send(const std::shared_ptr<actor_request>& send) {
+  const auto at = now();
+  const auto suspect = suspect_.lock();
+  if (!suspect || !suspect->is_open() || at >= suspect->deadline()) isolation_.on_suspect_ended(at);
+
+  if (!send->origin()->runs_alone) return isolation_.admit_other(at);
+  if (!isolation_.admit_suspect(find_open_sends(), at)) return false;
+  suspect_ = send;
+  return true;
+}
+
+/// Ignores the sends that have timed out, because a responder may keep them open for ever.
+send_isolation::open_sends actor_host::find_open_sends() const {
+  const auto at = now();
+  // The oldest request comes first.
+  for (const auto& [number, each] : open_requests_) {
+    const auto open = each.lock();
+    if (!open || !open->is_send() || !open->is_open() || at >= open->deadline()) continue;
+    const bool is_long = at - open->arrived_at() > node().timing.stall_timeout;
+    return is_long ? send_isolation::open_sends::long_running : send_isolation::open_sends::recent;
+  }
+  return send_isolation::open_sends::none;
 }
 
 /// Has the caller's node told of this instance's end. See monitor_table.hpp.

@@ -18,6 +18,7 @@
 #include "actors/application/plain/actor_scope.hpp"
 #include "actors/application/plain/actor_transport.hpp"
 #include "actors/application/plain/request_gate.hpp"
+#include "actors/application/plain/send_isolation.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "runtime/core/timer.hpp"
 #include "runtime/node/limits/memory_account.hpp"
@@ -102,6 +103,8 @@ class actor_host : public node_actor, public answering_actor {
   void on_exit_request(caf::exit_msg& exit);
   void admit(const std::shared_ptr<actor_request>& request);
   void handle_request(const std::shared_ptr<actor_request>& request);
+  bool admit_send(const std::shared_ptr<actor_request>& send);
+  send_isolation::open_sends find_open_sends() const;
   void attach_monitor(actor_request& request);
   void run_part(actor_request& request, const request_body& body, const handler_info& handler,
                 reply_buffer& reply, kj::FunctionParam<bool()> part);
@@ -126,6 +129,8 @@ class actor_host : public node_actor, public answering_actor {
   std::uint64_t instance_ = 0;  ///< The id by which monitors know this host. 0 before the first.
   bool has_finished_ = false;   ///< See report_finished().
   call_order order_;
+  send_isolation isolation_;
+  std::weak_ptr<actor_request> suspect_;  ///< The last one that `isolation_` has admitted.
   request_queue queue_;
   std::size_t queued_count_ = 0;  ///< The requests in `queue_`.
   /// See actor_lifetime::coroutine_bytes.

@@ -94,7 +94,8 @@ struct request_origin {
   /// actor::send_id() and actor::sequence_number().
   std::string send_id = {};
   std::uint64_t sequence_number = 0;
-  std::uint64_t work = 0;  ///< The work_id of that send, against which its crashes count.
+  std::uint64_t work = 0;   ///< The work_id of that send, against which its crashes count.
+  bool runs_alone = false;  ///< True if that send has thrown before. See send_isolation.hpp.
 };
 /// Null stands for the default values, which most requests have.
 using shared_origin = std::shared_ptr<const request_origin>;

@@ -16,7 +16,7 @@ void effect_queue::link(std::string_view name, const item& effect) {
   if (effect.returns_at)
     absent_.emplace(*effect.returns_at, name);
   else
-    lines_[static_cast<std::size_t>(effect.line)].emplace(effect.due_ms, name);
+    lines_[effect.line_index()].emplace(effect.due_ms, name);
   if (effect.line == effect_line::first_attempts) ++first_attempt_count_;
 }
 
@@ -28,7 +28,7 @@ void effect_queue::unlink(std::string_view name, const item& effect) {
   if (effect.returns_at)
     absent_.erase({*effect.returns_at, name});
   else
-    lines_[static_cast<std::size_t>(effect.line)].erase({effect.due_ms, name});
+    lines_[effect.line_index()].erase({effect.due_ms, name});
   if (effect.line == effect_line::first_attempts) --first_attempt_count_;
 }
 
@@ -76,6 +76,7 @@ void effect_queue::put(std::string_view name, message::StoredMessage::Reader eff
     failed.due_ms = effect.getRetryAtMillis();
     failed.failed_attempts = effect.getAttempts();
     failed.is_brought_forward = effect.getIsBroughtForward();
+    failed.has_thrown = effect.getHasThrown();
   });
 }
 

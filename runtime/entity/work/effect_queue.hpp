@@ -6,6 +6,8 @@
 /// the retries waiting until their deadlines. In a single FIFO queue, a new effect would wait for
 /// a whole round of retries that hang. The relay shares its permits between the two lines.
 ///
+/// A send to a plain actor whose last attempt has thrown is a *suspect*, and waits in a third line.
+///
 /// The order follows from the records, so a new leader continues with the same order. Only the
 /// relay knows how long an effect must still wait, and takes the effect out of its line until then.
 ///
@@ -25,7 +27,7 @@
 
 namespace understudy::entities {
 
-enum class effect_line : unsigned char { first_attempts, retries };
+enum class effect_line : unsigned char { first_attempts, retries, suspects };
 
 class effect_queue {
  public:
@@ -106,9 +108,14 @@ class effect_queue {
     std::uint32_t failed_attempts = 0;  ///< As in the record, like `is_brought_forward`.
     std::uint32_t backoff_number = 0;   ///< The argument of the running back_off(), or 0.
     bool is_brought_forward = false;
-    effect_line line = effect_line::first_attempts;
+    bool has_thrown = false;
+    effect_line line = effect_line::first_attempts;  ///< Unless it `has_thrown`.
     bool awaits_turn = false;
     sender_map::value_type* sender = nullptr;  ///< Null unless the effect runs in order.
+
+    std::size_t line_index() const {
+      return static_cast<std::size_t>(has_thrown ? effect_line::suspects : line);
+    }
   };
 
   /// Calls `edit(item&)` for the effect `name`, if it exists, and files the effect again.
@@ -122,7 +129,7 @@ class effect_queue {
 
   /// The name of an effect's record ends with the time of its send. The sets point to these names.
   std::map<std::string, item, std::less<>> items_;
-  std::array<std::set<std::pair<std::int64_t, std::string_view>>, 2> lines_;  ///< By effect_line.
+  std::array<std::set<std::pair<std::int64_t, std::string_view>>, 3> lines_;  ///< By effect_line.
   std::set<std::pair<time_point, std::string_view>> absent_;
   sender_map senders_;
   std::uint64_t bytes_ = 0;

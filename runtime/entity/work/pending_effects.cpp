@@ -75,6 +75,7 @@ void pending_effects::fail_attempt(message::OutboxRequest::FailEffect::Reader at
   outbox_.put(section::effect, name, edited_copy(*pending, [&](auto changed) {
                 changed.setAttempts(attempt.getAttempt());
                 changed.setIsBroughtForward(false);
+                changed.setHasThrown(attempt.getHasThrown());
                 changed.setFailure(shortened(attempt.getFailure().cStr()));
                 changed.setFailedMillis(outbox_.records().now_ms());
                 changed.setRetryAtMillis(outbox_.records().now_ms() + attempt.getDelayMillis());

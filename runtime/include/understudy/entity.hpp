@@ -84,7 +84,8 @@ struct send_options {
   /// Only for an effect: the number of failed attempts after which the effect is abandoned. 0 means
   /// no limit. An attempt that a failover interrupts does not count.
   std::uint32_t attempts = 0;
-  /// Only for an effect: the time after which the effect is abandoned. 0 means no limit.
+  /// Only for an effect: the time after which the effect is abandoned. 0 means no limit. The
+  /// handler of a plain actor may take all of this time.
   std::chrono::duration<double, std::milli> within = {};
   /// Only for an effect: the delays between attempts, as in `.backoff = {1s, 5min}`.
   backoff_range backoff = {};

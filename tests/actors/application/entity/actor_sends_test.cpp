@@ -201,7 +201,7 @@ TEST(SendsToActors, WaitForTheirNodeWithoutDelayingThoseToOthers) {
   cluster.run<pool>("k", note("early", cluster.leader()));
   cluster.advance(20s);
   EXPECT_THAT(seen.texts(), ElementsAre("early"));
-  EXPECT_TRUE(cluster.has_logged("the effect notes/pool[" + gone + "] failed and will be retried"));
+  EXPECT_TRUE(cluster.has_logged("the effect notes/pool[" + gone + "] waits for its receiver"));
   cluster.node(gone).start();
   EXPECT_TRUE(cluster.advance_until([&] { return seen.attempts.size() == 2; }, 10s));
 }

@@ -50,7 +50,9 @@ void datagram_network::start(const node_ptr& node, refused_callback on_refused) 
        .on_refused =
            [this, notify = std::move(on_refused)](std::size_t socket, const resolved_address& to) {
              const auto refusing = sender_of(paths_[socket], to);
-             if (!refusing.is_none() && notify) notify(refusing);
+             if (refusing.is_none()) return;
+             const bool do_all_refuse = record_refusal(paths_[socket], refusing);
+             if (do_all_refuse && notify) notify(refusing);
            }});
 }
 
@@ -97,10 +99,20 @@ void datagram_network::deliver(path& from, const resolved_address& source, const
   }
   if (f.head().from.node != sender) return count_dropped("wrong_sender");
   if (keys_) keys_->on_datagram(sender, true);
+  for (auto& each : paths_)
+    if (each.peers.contains(sender)) each.peers.at(sender).has_refused = false;
   auto& origin = from.peers.at(sender);
   if (is_hello) return on_hello(f, sender, origin);
   if (origin.is_foreign) return count_dropped("foreign_node");
   if (!node_->registry->deliver(f)) report_dropped(*node_, f, "no_actor");
+}
+
+/// Records a "port unreachable" on `route`. Returns true if all paths to `peer` have refused.
+bool datagram_network::record_refusal(path& route, node_id peer) {
+  route.peers.at(peer).has_refused = true;
+  return std::ranges::all_of(paths_, [peer](const path& each) {
+    return !each.peers.contains(peer) || each.peers.at(peer).has_refused;
+  });
 }
 
 void datagram_network::on_hello(const frame& hello, node_id source, target& from) {

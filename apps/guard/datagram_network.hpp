@@ -14,8 +14,8 @@
 ///
 /// With a key_exchange, a datagram must also carry a valid signature of the claimed sender.
 ///
-/// ICMP "port unreachable" errors are reported to a callback, because they show that the peer's
-/// machine is up but the peer's process is not running.
+/// ICMP "port unreachable" errors suggest that the peer's process has ended. A firewall sends them
+/// too, so they are reported only if all paths have refused since the peer was last heard.
 
 #include <understudy/config.hpp>
 
@@ -54,7 +54,7 @@ class datagram_network final : public network {
       const std::vector<datagram_path>& paths, std::shared_ptr<key_exchange> keys = nullptr);
 
   /// Starts delivering received frames to the actors of `node`. `on_refused` runs on the receiver
-  /// thread when a peer's machine reports "port unreachable".
+  /// thread for each "port unreachable" of a peer whose addresses all refuse.
   void start(const node_ptr& node, refused_callback on_refused);
   /// Stops the receiver thread and releases the reference to the node.
   void stop();
@@ -70,6 +70,7 @@ class datagram_network final : public network {
     // The following fields are used only by the receiver thread.
     bool is_foreign = false;
     bool wrong_address_logged = false;
+    bool has_refused = false;  ///< True from a "port unreachable" until the peer is heard.
   };
   struct path {
     endpoint local;
@@ -81,6 +82,7 @@ class datagram_network final : public network {
   void send_hello(std::size_t path_index, node_id to, target& destination,
                   const resolved_address& address);
   void deliver(path& from, const resolved_address& source, const frame& f);
+  bool record_refusal(path& route, node_id peer);
   void count_dropped(std::string_view reason) const {
     count_dropped_datagram(*node_->metrics, reason);
   }

@@ -21,6 +21,20 @@ std::size_t rank(const contender& own, const std::vector<contender>& others) {
   return static_cast<std::size_t>(std::ranges::count_if(others, precedes_own));
 }
 
+refusal_series add_refusal(const std::optional<refusal_series>& earlier, time_point now,
+                           const takeover_timing& own) {
+  // After a burst, Linux sends one ICMP error per second to each host (icmp_ratelimit in icmp(7)).
+  constexpr duration icmp_interval = std::chrono::seconds{1};
+  const bool continues = earlier && now - earlier->latest < icmp_interval + own.timeout();
+  return {continues ? earlier->first : now, now};
+}
+
+std::optional<time_point> departure_time(const refusal_series& refusals, time_point last_contact,
+                                         const takeover_timing& peer) {
+  if (last_contact > refusals.first) return std::nullopt;
+  return last_contact + peer.pause_max();
+}
+
 time_point takeover_deadline(const active_observation& observed, const takeover_timing& timing,
                              std::size_t rank) {
   // A node that is known to be gone needs no timeout.

@@ -52,6 +52,24 @@ struct takeover_timing {
   duration pause_max() const { return heartbeat + heartbeat / 2; }
 };
 
+/// The times of the "port unreachable" errors with which a peer's machine has answered one
+/// heartbeat after the other.
+struct refusal_series {
+  time_point first;
+  time_point latest;
+};
+/// Returns `earlier` with a refusal at `now`, or a new series if that one has ended.
+refusal_series add_refusal(const std::optional<refusal_series>& earlier, time_point now,
+                           const takeover_timing& own);
+/// Returns when a refusing peer counts as gone unless it is heard before, or nullopt if the
+/// refusals prove nothing.
+///
+/// A firewall that rejects the datagrams to node a sends the same error as a machine without the
+/// process, but the heartbeats from node a keep arriving. So one heartbeat must be missing too, and
+/// none may have arrived since the refusals began.
+std::optional<time_point> departure_time(const refusal_series& refusals, time_point last_contact,
+                                         const takeover_timing& peer);
+
 /// The observations of a passive node about the active node.
 struct active_observation {
   /// The time at which the passive node began to wait for heartbeats. Heartbeats missed before this
@@ -59,8 +77,7 @@ struct active_observation {
   time_point listening_since{};
   /// The arrival time of the active node's last heartbeat.
   std::optional<time_point> last_contact;
-  /// The time at which the active node announced its shutdown or the node's UDP port refused a
-  /// datagram.
+  /// The time at which the active node announced its shutdown, or reached its departure_time().
   std::optional<time_point> left_at;
 };
 /// Returns the time at which a passive node with the given `rank` takes over if no further

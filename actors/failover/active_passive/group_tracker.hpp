@@ -31,8 +31,9 @@ struct tracked_peer {
   unsigned configured_priority = 0;
   std::optional<time_point> last_contact;
   std::optional<time_point> active_since;  ///< The start of the peer's current active period.
-  /// The time at which the peer announced its shutdown or the peer's UDP port refused a datagram.
+  /// The time at which the peer announced its shutdown, or reached its rules::departure_time().
   std::optional<time_point> left_at;
+  std::optional<rules::refusal_series> refusals;  ///< Reset when the peer restarts.
   hardware_address mac_address{};
   std::uint64_t nonce = 0;  ///< Identifies the peer's current start.
   // What the peer's last heartbeat said. See FailoverHeartbeat.

@@ -206,12 +206,6 @@ class passive_actor final : public role_base {
     return has_just_connected && takeover().startup_obstacle();
   }
 
-  /// Returns the slower one of the timings of `peer` and this node.
-  rules::takeover_timing timing_for(const tracked_peer& peer) const {
-    return std::ranges::max(takeover_timing(), peer.timing.takeover, {},
-                            &rules::takeover_timing::timeout);
-  }
-
   /// Returns the time until which this node yields to higher-ranked candidates: one heartbeat
   /// timeout after the last heartbeat of such a candidate. Also updates `reluctant_until_`.
   ///

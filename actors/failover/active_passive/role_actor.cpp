@@ -40,6 +40,11 @@ caf::behavior role_base::serve_role(dispatch_table extra_handlers) {
   next_tick_at_ = now();
   tick();
 
+  // The timers of the previous role have ended with it.
+  if (!is_ending())
+    for (const auto& [id, peer] : view().peers)
+      if (peer.refusals) after(duration{0}, [this, refusing = id] { await_departure(refusing); });
+
   // Every role receives the peers' heartbeats, and these local messages through the supervisor.
   extra_handlers.add(
       on<message::FailoverHeartbeat>(std::bind_front(&role_base::handle_heartbeat, this)));
@@ -186,16 +191,34 @@ void role_base::record_fence(const fence_ended& outcome) {
   on_fence_ended(outcome);
 }
 
-/// Handles the news that the host of `node` has refused a datagram, so the peer's process is gone.
 void role_base::on_connection_refused(node_id node) {
   const auto it = view().peers.find(node);
-  if (it == view().peers.end() || it->second.left_at) return;
+  if (it == view().peers.end()) return;
+  it->second.refusals = rules::add_refusal(it->second.refusals, now(), takeover_timing());
+  await_departure(node);
+}
+
+/// Records that the process of `node` is gone, as soon as its refusals and its silence prove that.
+void role_base::await_departure(node_id node) {
+  if (is_ending()) return;
+  const auto it = view().peers.find(node);
+  if (it == view().peers.end()) return;
+  auto& peer = it->second;
+  if (peer.left_at || !peer.refusals || !peer.last_contact) return;
+
+  const auto gone_at = rules::departure_time(*peer.refusals, *peer.last_contact, timing_for(peer));
+  if (!gone_at) return;
+  if (now() < *gone_at) {
+    after(*gone_at - now(), [this, node] { await_departure(node); });
+    return;
+  }
+
   // If the peer has restarted, the peer's next heartbeat clears `left_at` again.
-  it->second.left_at = now();
+  peer.left_at = now();
 
   // To the role, this is the same as a heartbeat in which the peer announces its departure. Pass a
   // copy, because the role may modify the view.
-  const auto peer_state = it->second;
+  const auto peer_state = peer;
   on_heartbeat(node, peer_state);
 }
 
@@ -456,6 +479,7 @@ void role_base::record_heartbeat(tracked_peer& peer, message::FailoverHeartbeat:
   peer.configured_priority = heartbeat.getConfiguredPriority();
   peer.last_contact = now();
   peer.left_at.reset();
+  if (has_restarted) peer.refusals.reset();
   if (heartbeat.getLeaving()) peer.left_at = now();
 
   // Note when a peer has released the addresses, because a selected node may then campaign at once.

@@ -78,6 +78,11 @@ class role_base : public supervised_role {
   rules::takeover_timing takeover_timing() const {
     return {timing().heartbeat, timing().missed_heartbeats};
   }
+  /// Returns the slower one of the timings of `peer` and this node.
+  rules::takeover_timing timing_for(const tracked_peer& peer) const {
+    return std::ranges::max(takeover_timing(), peer.timing.takeover, {},
+                            &rules::takeover_timing::timeout);
+  }
   /// Returns the epoch in which this node is active or is trying to become active.
   understudy::epoch epoch() const { return epoch_; }
   void set_epoch(understudy::epoch e) { epoch_ = e; }
@@ -172,6 +177,7 @@ class role_base : public supervised_role {
   void answer_candidacy(message::FailoverHeartbeat::Reader heartbeat,
                         const understudy::sender& from);
   void on_connection_refused(node_id node);
+  void await_departure(node_id node);
   void fill_heartbeat(message::FailoverHeartbeat::Builder heartbeat, farewell kind);
   void fill_takeover_state(message::FailoverHeartbeat::Builder heartbeat, farewell kind);
   void fill_peer_lists(message::FailoverHeartbeat::Builder heartbeat);

@@ -183,7 +183,7 @@ struct obstacle_changed {
 
 // Messages to the supervisor from other components of the same process.
 
-/// Reports that the host of `node` refused a datagram, which means that the process is not running.
+/// Reports that all addresses of `node` refuse datagrams, as they do if its process has ended.
 struct peer_connection_refused {
   node_id node;
 };

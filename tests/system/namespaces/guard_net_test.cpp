@@ -123,13 +123,13 @@ TEST_F(Guard, WithTlsIgnoresAForgedPortUnreachable) {
   for (const bool tls : {false, true}) {
     hosts_.reset();
     start_group({.vip = "heartbeat_ms = 300\n", .tls = tls});
-    const auto since = test_clock::now();
-    const auto took_over = [&] { return hosts().log("b").find("a is gone") != std::string::npos; };
+    // The reason of the takeover tells whether node b has believed the error.
+    hosts().signal("a", SIGSTOP);
     ASSERT_TRUE(hosts().eventually([&] {
       forge_port_unreachable(hosts().net());
-      return tls ? hosts().answers("a", since) > 500 : took_over();
+      return hosts().log("b").find("b is active") != std::string::npos;
     }));
-    EXPECT_EQ(took_over(), !tls);
+    EXPECT_EQ(hosts().log("b").find("a is gone") != std::string::npos, !tls);
   }
 }
 
@@ -327,6 +327,20 @@ TEST_F(Guard, SecondHeartbeatPathPreventsTakeover) {
   const auto since = test_clock::now();
   EXPECT_TRUE(hosts().answered_by("a", 1000));
   EXPECT_EQ(hosts().answers("b", since), 0);
+}
+
+TEST_F(Guard, TakesNoAddressFromANodeWhoseFirewallRejectsAPath) {
+  for (const bool has_second_path : {true, false}) {
+    hosts_.reset();
+    start_group({.vip = "heartbeat_ms = 300\n", .second_path = has_second_path});
+    const std::string port = has_second_path ? "7102" : "7101";
+    run_command({"ip", "netns", "exec", hosts().net().namespace_of("a"), "nft",
+                 "add table ip t; add chain ip t i { type filter hook input priority 0; }; "
+                 "add rule ip t i udp dport " +
+                     port + " reject"});
+    EXPECT_TRUE(hosts().answered_by("a", 1000));
+    EXPECT_EQ(hosts().log("b").find("a is gone"), std::string::npos) << port;
+  }
 }
 
 TEST_F(Guard, StaysIneligibleWhileForeignHostHasAddress) {

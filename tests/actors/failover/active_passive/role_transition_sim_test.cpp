@@ -117,8 +117,30 @@ TEST(RoleTransition, ConnectionRefusedByActiveIsNotLost) {
     });
     group.send("b", health_changed{});
     ASSERT_TRUE(group.sim().run_until([&] { return delivered; }, 1s));
-    EXPECT_TRUE(group.sim().run_until([&] { return group.log_count("b is active") > 0; }, 25ms))
+    EXPECT_TRUE(group.sim().run_until([&] { return group.log_count("b is active") > 0; }, 30ms))
         << "b lost the notification and waits for the heartbeat timeout of 60 ms";
+  });
+}
+
+// A firewall on node a rejects the datagrams from node b, while those from node a still arrive.
+TEST(RoleTransition, RefusalsOfANodeThatIsHeardStartNoTakeover) {
+  at_each_step(two_nodes(), [](sim_group& group, int step) {
+    const auto refuse_for = [&group](duration length) {
+      for (duration passed{}; passed < length; passed += 5ms) {
+        group.send("b", peer_connection_refused{node_id_of("a")});
+        group.sim().run_for(5ms);
+      }
+    };
+    const auto claims = group.log_count("role=candidate");
+    group.sim().run_for(step * 500us);
+    refuse_for(100ms);
+    // A late heartbeat is no more suspect than without the firewall.
+    group.sim().node("a").pause();
+    refuse_for(25ms);
+    group.sim().node("a").resume();
+    refuse_for(100ms);
+    EXPECT_EQ(group.log_count("role=candidate"), claims);
+    EXPECT_EQ(group.holder(), "a");
   });
 }
 

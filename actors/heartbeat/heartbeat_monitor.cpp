@@ -624,6 +624,15 @@ void heartbeat_monitor::check_links(time_point time) {
   const auto patience = std::max<duration>(node().timing.heartbeat_timeout, first_contact_time);
   if (links.update(time, patience))
     post(node().registry->find(partition_manager_key()), conditions_changed{});
+
+  const auto deaf = links.reporters_deaf_to(node().id);
+  const auto is_linked = [&](node_id each) {
+    return links.is_running(each) && std::ranges::count(deaf, each) == 0;
+  };
+  const auto view = node().view();
+  const auto members = view->replicas_of(metadata_group_name, 0);
+  const auto linked = std::ranges::count_if(members, is_linked);
+  node().observed->has_majority = !view->is_provisional && 2 * linked > std::ssize(members);
 }
 
 void heartbeat_monitor::check_clocks(time_point time) {

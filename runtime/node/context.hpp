@@ -65,6 +65,8 @@ struct node_observations {
   request_failures failures;  ///< The recent failures of the requests that entered at this node.
   wall_clocks clocks;         ///< The estimates of the other nodes' wall clocks.
   instance_table instances;   ///< The instances of the actors that run on each node.
+  /// True while this node and a majority of the metadata group hear each other.
+  std::atomic<bool> has_majority{false};
   /// The addresses in the view that may belong to the cluster from which this node was copied.
   std::shared_ptr<distrusted_addresses> distrusted = std::make_shared<distrusted_addresses>();
 };

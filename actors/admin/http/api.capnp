@@ -64,6 +64,7 @@ struct ViewDescription {     # The response to GET /api/v1/view, as a Cap'n Prot
   clusterId @1 :UInt64;      # 0 until the node has learned the id.
   node @2 :Text;
   view @3 :Data;             # The node's view as encoded by encode_view(), without the join tokens.
+  hasMajority @4 :Bool = true;  # The node is linked to a majority of the metadata group. 0.1.0 does not say.
 }
 
 struct UnreachableNode {     # Unused. The frozen schemas still list it.

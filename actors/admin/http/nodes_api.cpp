@@ -166,6 +166,7 @@ void send_view(const routed_request& call) {
   out.setCluster(node.cluster);
   out.setClusterId(node.identity->id().value);
   out.setNode(node.name);
+  out.setHasMajority(node.observed->has_majority);
   out.setView(kj::arrayPtr(encoded.data(), encoded.size()).asBytes());
   const auto words = capnp::messageToFlatArray(arena);
   call.reply.send({200, {words.asChars().begin(), words.asChars().size()}, capnp_content_type});

@@ -11,7 +11,9 @@
 
 #include <algorithm>
 #include <future>
+#include <map>
 #include <thread>
+#include <tuple>
 #include <unistd.h>
 
 #include "actors/admin/http/api.capnp.h"
@@ -28,6 +30,33 @@ struct seed_response {
   cluster_id id;
   node_config seed;
   cluster_view view;
+  bool has_majority = false;
+};
+
+/// What is known about a node, in the order in which the commands try the nodes.
+enum class standing { with_majority, not_asked, without_majority, silent };
+
+/// The results of the queries of several nodes.
+struct survey {
+  std::vector<seed_response> answers;
+  std::vector<node_config> outsiders;  ///< The nodes of a cluster with another name.
+  std::map<std::string, standing> standings;
+
+  standing standing_of(const node_config& node) const {
+    const auto found = standings.find(node.name);
+    return found == standings.end() ? standing::not_asked : found->second;
+  }
+
+  void sort(std::vector<node_config>& nodes) const {
+    std::ranges::stable_sort(nodes, {},
+                             [this](const node_config& each) { return standing_of(each); });
+  }
+
+  void add(seed_response answer) {
+    standings[answer.seed.name] =
+        answer.has_majority ? standing::with_majority : standing::without_majority;
+    answers.push_back(std::move(answer));
+  }
 };
 
 result<seed_response> query_view(const cluster_config& config, node_config seed) try {
@@ -35,6 +64,8 @@ result<seed_response> query_view(const cluster_config& config, node_config seed)
       call_node(config, seed, {"GET", std::string{view_path}, ""}, view_query_timeout);
   if (!response) return response.error();
   const auto& body = (*response).body;
+  if ((*response).status == 401 || (*response).status == 403)
+    return failure{errc::not_permitted, explanation_in(*response)};
   if ((*response).status != 200) return failure{errc::unreachable, explanation_in(*response)};
   auto words = kj::heapArray<capnp::word>(body.size() / sizeof(capnp::word));
   std::copy_n(body.begin(), words.asChars().size(), words.asChars().begin());
@@ -44,10 +75,38 @@ result<seed_response> query_view(const cluster_config& config, node_config seed)
   auto view = decode_view({bytes.begin(), bytes.size()});
   if (!view) return view.error();
   seed.name = described.getNode();
-  return seed_response{
-      described.getCluster(), {described.getClusterId()}, std::move(seed), std::move(*view)};
+  return seed_response{described.getCluster(),
+                       {described.getClusterId()},
+                       std::move(seed),
+                       std::move(*view),
+                       described.getHasMajority()};
 } catch (const kj::Exception&) {
   return failure{errc::corrupted, "the node's response is malformed"};
+}
+
+/// Asks those nodes of `config` in parallel that `known` has not asked yet, and adds the results.
+void ask_nodes(const cluster_config& config, survey& known) {
+  auto nodes = admin_nodes(config);
+  std::erase_if(nodes, [&](const node_config* each) {
+    return known.standing_of(*each) != standing::not_asked;
+  });
+  std::vector<std::future<result<seed_response>>> queries;
+  std::vector<std::jthread> threads;
+  for (const auto* each : nodes) {
+    std::packaged_task<result<seed_response>()> query{
+        [&config, each] { return query_view(config, *each); }};
+    queries.push_back(query.get_future());
+    threads.emplace_back(std::move(query));
+  }
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    known.standings[nodes[i]->name] = standing::silent;
+    if (auto answer = queries[i].get())
+      known.add(std::move(*answer));
+    else if (answer.error().code == errc::not_permitted)
+      known.standings[nodes[i]->name] = standing::without_majority;
+    else if (is_from_another_cluster(answer.error(), config))
+      known.outsiders.push_back(*nodes[i]);
+  }
 }
 
 /// Returns true if the view of `node` has another address for `other` than that of `other` itself.
@@ -76,7 +135,12 @@ bool are_apart(const seed_response& x, const seed_response& y) {
           (has_other_address(x, y) && has_other_address(y, x)));
 }
 
-/// Returns the newest view of the cluster to which the most seeds belong. Returns null if there is
+/// Orders the answers of one cluster. The survivors of a recovery outrank a former majority.
+auto rank_of(const seed_response& answer) {
+  return std::tuple{answer.view.generation(), answer.has_majority, answer.view.version};
+}
+
+/// Returns the best answer of the cluster to which the most seeds belong. Returns null if there is
 /// no view, or if two clusters tie.
 const seed_response* choose_view(const std::vector<seed_response>& answers) {
   const auto support = [&](const seed_response& each) -> std::ptrdiff_t {
@@ -85,7 +149,7 @@ const seed_response* choose_view(const std::vector<seed_response>& answers) {
     });
   };
   const auto best = std::ranges::max_element(answers, {}, [&](const seed_response& each) {
-    return std::pair{support(each), each.view.version};
+    return std::pair{support(each), rank_of(each)};
   });
   if (best == answers.end()) return nullptr;
   const bool is_tied = std::ranges::any_of(answers, [&](const seed_response& each) {
@@ -119,7 +183,7 @@ discovered_cluster with_nodes_of(const seed_response& chosen, cluster_config con
   });
   if (readable != config.nodes.end())
     for (auto& node : nodes) node.tls = readable->tls;
-  // The nodes of the file come first, in the order in which the commands try them.
+  // The nodes of the file come first, in its order.
   std::ranges::stable_sort(nodes, {}, [&](const node_config& each) {
     return std::ranges::find(config.nodes, each.name, &node_config::name) - config.nodes.begin();
   });
@@ -137,40 +201,57 @@ cluster_config with_settings_of(const cluster_view& view, cluster_config file,
   return std::move(*config);
 }
 
-}  // namespace
-
-discovered_cluster discover_cluster(cluster_config config, const config_schema& schema) {
-  std::vector<std::future<result<seed_response>>> queries;
-  std::vector<std::jthread> threads;
-  const auto seeds = admin_nodes(config);
-  for (const auto* each : seeds) {
-    std::packaged_task<result<seed_response>()> query{
-        [&config, each] { return query_view(config, *each); }};
-    queries.push_back(query.get_future());
-    threads.emplace_back(std::move(query));
-  }
-  std::vector<seed_response> answers;
-  std::vector<node_config> outsiders;
-  for (std::size_t i = 0; i < seeds.size(); ++i) {
-    if (auto answer = queries[i].get())
-      answers.push_back(std::move(*answer));
-    else if (is_from_another_cluster(answer.error(), config))
-      outsiders.push_back(*seeds[i]);
-  }
-  const auto* chosen = choose_view(answers);
-  if (chosen == nullptr) return {std::move(config)};
+/// Returns the cluster as `chosen` describes it. `known` has the other answers.
+discovered_cluster describe_cluster(const seed_response& chosen, const survey& known,
+                                    cluster_config config, const config_schema& schema) {
+  auto outsiders = known.outsiders;
   std::vector<seed_response> members;
-  for (const auto& each : answers) {
-    if (are_apart(each, *chosen) ||
-        (each.id != chosen->id && !chosen->view.find(node_id_of(each.seed.name))))
+  for (const auto& each : known.answers) {
+    if (are_apart(each, chosen) ||
+        (each.id != chosen.id && !chosen.view.find(node_id_of(each.seed.name))))
       outsiders.push_back(each.seed);
     else
       members.push_back(each);
   }
   auto found =
-      with_nodes_of(*chosen, with_settings_of(chosen->view, std::move(config), schema), members);
+      with_nodes_of(chosen, with_settings_of(chosen.view, std::move(config), schema), members);
   found.outsiders = std::move(outsiders);
   return found;
+}
+
+/// Like describe_cluster(), but puts the nodes of the majority first. If `chosen` is cut off, the
+/// majority may consist of nodes that only its view lists, so those are asked too.
+discovered_cluster find_majority(const seed_response& chosen, survey known,
+                                 const cluster_config& config, const config_schema& schema) {
+  auto found = describe_cluster(chosen, known, config, schema);
+  if (!chosen.has_majority && chosen.view.generation() != 0) {
+    survey others{.answers = {}, .outsiders = {}, .standings = known.standings};
+    ask_nodes(found.config, others);
+    known.standings = others.standings;
+    const auto* best = &chosen;
+    for (const auto& each : others.answers) {
+      if (each.id != chosen.id || are_apart(each, chosen)) {
+        known.standings[each.seed.name] = standing::silent;
+        continue;
+      }
+      known.answers.push_back(each);
+      if (rank_of(each) > rank_of(*best)) best = &each;
+    }
+    found = describe_cluster(*best, known, config, schema);
+  }
+  known.sort(found.config.nodes);
+  return found;
+}
+
+}  // namespace
+
+discovered_cluster discover_cluster(cluster_config config, const config_schema& schema) {
+  survey known;
+  ask_nodes(config, known);
+  const auto* chosen = choose_view(known.answers);
+  if (chosen != nullptr) return find_majority(*chosen, known, config, schema);
+  known.sort(config.nodes);
+  return {std::move(config)};
 }
 
 result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config,
@@ -191,12 +272,9 @@ result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster
     if (!received) return received.error();
     config = std::move(*received);
   }
-  auto cluster =
-      with_nodes_of(found, with_settings_of(found.view, std::move(config), schema), {found});
-  // The operator's machine may reach only this node.
-  std::stable_partition(cluster.config.nodes.begin(), cluster.config.nodes.end(),
-                        [&](const node_config& each) { return each.name == found.seed.name; });
-  return cluster;
+  survey known;
+  known.add(found);
+  return find_majority(found, known, config, schema);
 }
 
 }  // namespace understudy

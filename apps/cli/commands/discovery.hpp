@@ -1,7 +1,7 @@
 #pragma once
 /// Finds the current nodes of a running cluster for the commands. The nodes of the configuration
-/// file are only seeds: the commands use the nodes and the settings of the newest cluster view that
-/// a seed returns.
+/// file are only seeds: the commands use the nodes and the settings of the cluster view that the
+/// majority has, or else of the newest view.
 
 #include <understudy/config.hpp>
 
@@ -11,6 +11,7 @@ namespace understudy {
 
 struct discovered_cluster {
   /// The configuration, in which `view` has replaced the nodes and the shared settings of the file.
+  /// The nodes that are linked to a majority come first, and those that have not responded last.
   cluster_config config;
   /// Has no nodes if no seed has returned a view. `config` then has the nodes of the file.
   view_ptr view = std::make_shared<const cluster_view>();
@@ -21,11 +22,12 @@ struct discovered_cluster {
   std::vector<node_config> outsiders = {};
 };
 
-/// Asks all nodes of `config` for their views in parallel, and blocks for at most 2 s. Ignores the
-/// views of another cluster with the same name, and of a copy.
+/// Asks all nodes of `config` for their views in parallel, which blocks for at most 2 s. If none
+/// of them has a majority, also asks the other nodes of the view. Ignores the views of another
+/// cluster with the same name, and of a copy.
 discovered_cluster discover_cluster(cluster_config config, const config_schema& schema);
 
-/// Asks only the node with the admin address `admin` (HOST:PORT). If `config` is empty, the result
+/// Has only the seed with the admin address `admin` (HOST:PORT). If `config` is empty, the result
 /// has the cluster's own settings, which `schema` describes. Errors: invalid_config for a malformed
 /// address or a node of another cluster or program, and unreachable.
 result<discovered_cluster> discover_cluster_at(const std::string& admin, cluster_config config,

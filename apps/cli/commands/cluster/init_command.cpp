@@ -6,6 +6,8 @@
 #include "apps/cli/command_table.hpp"
 #include "apps/cli/commands/cluster_target.hpp"
 
+#include <algorithm>
+
 namespace understudy {
 
 result<std::string> create_listed_cluster(const cluster_config& config, bool is_on_hold) {
@@ -31,6 +33,14 @@ int run_init_command(const cluster_config& config) {
   return exit_ok;
 }
 
+/// Returns `file` with its nodes in the order in which the commands try the `members`.
+cluster_config in_order_of(const std::vector<node_config>& members, cluster_config file) {
+  std::ranges::stable_sort(file.nodes, {}, [&](const node_config& each) {
+    return std::ranges::find(members, each.name, &node_config::name) - members.begin();
+  });
+  return file;
+}
+
 class init_command final : public cli_command {
  public:
   using cli_command::cli_command;
@@ -47,7 +57,8 @@ class init_command final : public cli_command {
     return target_.with_file([this](const cluster_config& file) {
       return target_.with_cluster_of(file, [&](const discovered_cluster& found) {
         // All nodes of the file must agree, also those that an existing cluster does not list.
-        return run_init_command(target_.has_admin_address() ? found.config : file);
+        if (target_.has_admin_address()) return run_init_command(found.config);
+        return run_init_command(in_order_of(found.config.nodes, file));
       });
     });
   }

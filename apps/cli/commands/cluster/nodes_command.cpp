@@ -47,22 +47,38 @@ std::vector<const node_config*> contacts_of(const cluster_config& config, const 
   return nodes;
 }
 
-/// Fetches the status document from the first of `nodes` that responds, and moves that node to the
-/// front.
+bool names_controller(const std::string& document) {
+  capnp::MallocMessageBuilder arena;
+  const auto cluster = read_json<message::ClusterStatus>(document, arena);
+  return cluster.getMembership().getController().size() > 0;
+}
+
+/// Fetches the status document from the first of `nodes` that knows a controller, and moves that
+/// node to the front. A node that is cut off would advise a recovery, so its document counts only
+/// if there is no better one.
 status fetch_document(const cluster_config& config, std::vector<const node_config*>& nodes,
                       message::ClusterStatus::Builder out) {
-  failure last{errc::unreachable, config.file + ": no node has an admin address"};
+  result<std::string> best =
+      failure{errc::unreachable, config.file + ": no node has an admin address"};
   for (auto it = nodes.begin(); it != nodes.end(); ++it) {
     auto response =
         call_node(config, **it, {"GET", std::string{cluster_path}, ""}, node_list_timeout);
-    if (response && response->status == 200) {
+    const bool has_document = response && response->status == 200;
+    if (has_document && names_controller(response->body)) {
       std::rotate(nodes.begin(), it, it + 1);
-      return from_json(response->body, out, unknown_fields::skip);
+      best = response->body;
+      break;
     }
-    last = response ? failure{errc::unreachable, explanation_in(*response)}
-                    : no_response_error(response.error());
+    if (best) continue;
+    if (has_document)
+      best = response->body;
+    else if (response)
+      best = failure{errc::unreachable, explanation_in(*response)};
+    else
+      best = no_response_error(response.error());
   }
-  return last;
+  if (!best) return best.error();
+  return from_json(*best, out, unknown_fields::skip);
 }
 
 std::string or_dash(capnp::Text::Reader text) {

@@ -161,6 +161,7 @@ class settings_agent final : public node_actor {
     // An actor that waits for a new service would wait for the rollout, which waits for this node.
     if (progress_.has_new_service && are_actors_overdue()) progress_.state = phase::started;
     if (has_started()) has_ever_started_ = true;
+    if (progress_.state == phase::failing && !has_ever_started_) has_actor_failed_ = true;
     store_record();
     check();
   }
@@ -168,10 +169,13 @@ class settings_agent final : public node_actor {
   /// Returns the record that describes the start so far.
   start_record current_record() const {
     auto record = plan().record;
-    if (has_ever_started_)
+    if (has_ever_started_) {
       record.is_proven = true;
-    else if (is_start_stuck() && !record.is_proven)
+      record.fallbacks = plan().failed_start ? record.fallbacks + 1 : 0;
+    } else if (is_start_stuck() && !record.is_proven) {
       record.error = progress_.obstacle;
+      record.is_abandoned = should_fall_back();
+    }
     return record;
   }
 
@@ -277,8 +281,10 @@ class settings_agent final : public node_actor {
 
   void take_step(file_action step, const cluster_view& view) {
     // The cluster counts on a node that has settled, so it waits for its turn to restart.
-    if (step != file_action::restart) restart_wanted_since_.reset();
-    if (step == file_action::restart && has_settled_ && !has_turn_to_restart(view))
+    const auto retry_rounds = plan_retry(step);
+    if (step != file_action::restart && !retry_rounds) restart_wanted_since_.reset();
+    if (retry_rounds && has_turn_to_restart(view, *retry_rounds)) return retry_failed_settings();
+    if (step == file_action::restart && has_settled_ && !has_turn_to_restart(view, /*rounds=*/0))
       step = file_action::none;
     settings().step = step;
     has_problem_ = false;
@@ -294,6 +300,24 @@ class settings_agent final : public node_actor {
         if (!is_release_failing()) return come_to_rest();
         return report_problem(view, findings::release_failing({node().name}, progress_.obstacle));
     }
+  }
+
+  /// Returns rounds_before_retry(), or nullopt unless the node runs well on a fallback.
+  std::optional<unsigned> plan_retry(file_action step) const {
+    const bool avoids_failed_settings =
+        step == file_action::report_fallback ||
+        (step == file_action::report_refusal && facts_.has_file_failed);
+    // The pause grows only if the record counts this fallback.
+    if (!avoids_failed_settings || !has_started() || !stored_record_.is_proven) return std::nullopt;
+    return rounds_before_retry({.was_abandoned = plan().failed_start->is_abandoned,
+                                .has_failed_too = has_actor_failed_,
+                                .earlier_fallbacks = plan().record.fallbacks});
+  }
+
+  void retry_failed_settings() {
+    is_restarting_ = true;
+    report("starts again with the settings that have failed, because the cause may have passed");
+    settings().start_again();
   }
 
   void report_fallback(const cluster_view& view) {
@@ -368,15 +392,16 @@ class settings_agent final : public node_actor {
   ///
   /// One `settings apply` can ask all nodes to restart, which would stop the cluster if they did so
   /// at once. Each node therefore waits for a time that grows with its position in the view. The
-  /// wait begins anew while another node is away.
-  bool has_turn_to_restart(const cluster_view& view) {
+  /// wait begins anew while another node is away. It is longer by `rounds` turns of all nodes.
+  bool has_turn_to_restart(const cluster_view& view, unsigned rounds) {
     const bool is_any_away = std::ranges::any_of(view.nodes, [this](const peer& each) {
       return each.id != node().id && !node().observed->links.is_running(each.id);
     });
     if (is_any_away || !restart_wanted_since_) restart_wanted_since_ = now();
     const auto position = std::ranges::find(view.nodes, node().id, &peer::id) - view.nodes.begin();
+    const auto turns = rounds * std::ssize(view.nodes) + position;
     return !is_any_away &&
-           now() - *restart_wanted_since_ >= position * 2 * node_departure::notice_time;
+           now() - *restart_wanted_since_ >= turns * 2 * node_departure::notice_time;
   }
 
   void start_again() {
@@ -526,6 +551,7 @@ class settings_agent final : public node_actor {
   start_progress progress_;
   time_point actors_due_since_ = now();  ///< Since when nothing keeps the actors from starting.
   bool has_ever_started_ = false;
+  bool has_actor_failed_ = false;  ///< True if an actor has kept failing during this start.
   start_record stored_record_ = plan().record;
   bool has_stored_settings_ = false;
   bool is_storing_ = false;

@@ -48,6 +48,17 @@ class unstartable_actor final : public understudy::actor {
   void start() { throw std::runtime_error{"this actor cannot start with these settings"}; }
 };
 
+class database_user final : public understudy::actor {
+ public:
+  explicit database_user(std::function<bool()> is_up) : is_up_(std::move(is_up)) {}
+  void start() {
+    if (!is_up_()) throw std::runtime_error{"the database is not up yet"};
+  }
+
+ private:
+  std::function<bool()> is_up_;
+};
+
 /// Gives a node that has no actor yet the parts that make_live_node() takes from `config`.
 void apply_config(node_context& node, const cluster_config& config) {
   cluster_view listed;
@@ -247,6 +258,10 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
       throw std::runtime_error{valid.error().text};
   if (has_retention(started, retention_that_fails_an_actor))
     application.actors.push_back(on_each_node<unstartable_actor>("unstartable"));
+  if (database_is_up_at) {
+    const std::function<bool()> is_up = [this] { return world_.now() >= *database_is_up_at; };
+    application.actors.push_back(on_each_node<database_user>("database", is_up));
+  }
   if (std::ranges::count(versions_, settings_text_of(started), settings_text_of) == 0)
     versions_.push_back(started);
   apply_config(*node, started);

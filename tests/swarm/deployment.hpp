@@ -155,6 +155,8 @@ class deployment {
   std::map<std::string, machine> machines;
   swarm::damage damage;
   outside_world outside;
+  /// If set, each node that starts has an actor whose start() throws until this time.
+  std::optional<duration> database_is_up_at;
   actor_ledger actors;
   journal_reader journals;
   statistics stats;

@@ -20,7 +20,15 @@ class rollback_drill {
     if (auto problem = await_good_settings(limit); !problem.empty()) return problem;
 
     cluster_.stats.mark(check::rollback);
-    if (random_.bernoulli(0.25)) return regret_command(limit);
+    const auto problem = random_.bernoulli(0.25) ? regret_command(limit) : regret_file(bad, limit);
+    if (!problem.empty() || random_.bernoulli(0.75)) return problem;
+    return restart_before_database(limit);
+  }
+
+ private:
+  machine& host(const std::string& name) { return cluster_.machines.at(name); }
+
+  std::string regret_file(const cluster_file& bad, duration limit) {
     cluster_.note("operator: rolls out a bad file");
     // Kubernetes stops at a node that is not ready, but a script may go on.
     const bool ignores_readiness = random_.bernoulli(0.5);
@@ -38,8 +46,23 @@ class rollback_drill {
     return await_good_settings(limit);
   }
 
- private:
-  machine& host(const std::string& name) { return cluster_.machines.at(name); }
+  /// Restarts all nodes with a good change, while a database that an actor needs is not up yet. The
+  /// nodes may blame the change, but must end up with it, without the operator.
+  std::string restart_before_database(duration limit) {
+    good_.shared["log"]["retain_seconds"] = "2000";  // Needs a restart.
+    cluster_.note("operator: restarts all nodes with a change, before their database");
+    if (!suits_all_machines(good_)) return {};
+    if (random_.bernoulli(0.5) && !apply_file(good_)) return {};
+    cluster_.database_is_up_at = cluster_.world().now() + random_.between(0s, 20s);
+    const auto members = cluster_.members();
+    for (auto& [name, each] : cluster_.machines) each.file.shared = good_.shared;
+    for (const auto& name : members) cluster_.world().node(name).kill();
+    for (const auto& name : members) cluster_.world().node(name).start();
+
+    // Each node may wait for one round of turns, which begins anew when another node restarts.
+    const auto count = std::ssize(members);
+    return await_good_settings(limit + count * count * 2 * node_departure::notice_time + 60s);
+  }
 
   std::string draw_unusable_retention() {
     return std::to_string(one_of<int>(
@@ -187,7 +210,7 @@ class rollback_drill {
   deployment& cluster_;
   cluster_operator& admin_;
   sim::random_stream& random_;
-  const cluster_file good_ = host(cluster_.members().front()).file;
+  cluster_file good_ = host(cluster_.members().front()).file;
 };
 
 }  // namespace

@@ -228,6 +228,85 @@ TEST_F(Rollout, IsNotUndoneByAnOldFileOnAnEmptyDiskThatStartsFirst) {
   EXPECT_EQ(changes(), "log.retain_seconds=7");
 }
 
+class LateDatabase : public Rollout {
+ protected:
+  /// Restarts all nodes, as after a power cut, and lets the database follow after `delay`.
+  void restart_all(duration delay) {
+    cluster_->database_is_up_at = cluster_->world().now() + delay;
+    for (const auto* name : {"a", "b", "c"}) node(name).kill();
+    for (const auto* name : {"a", "b", "c"}) node(name).start();
+  }
+
+  /// Runs until no node has fallen back, and expects that they restart one at a time.
+  void expect_return_to(duration retention) {
+    const auto count_nodes = [this](const auto& holds) {
+      return std::ranges::count_if(std::vector{"a", "b", "c"}, holds);
+    };
+    const auto is_away = [this](const char* name) {
+      return !node(name).running() || node(name).stopping();
+    };
+    const auto has_returned = [&](const char* name) {
+      return !is_away(name) && settings_of_node(name).started().log.retain_for == retention &&
+             !settings_of_node(name).plan().failed_start;
+    };
+    std::ptrdiff_t away_max = 0;
+    EXPECT_TRUE(cluster_->world().run_until(
+        [&] {
+          away_max = std::max(away_max, count_nodes(is_away));
+          return count_nodes(has_returned) == 3;
+        },
+        180s));
+    EXPECT_LE(away_max, 1);
+    settle();
+    EXPECT_FALSE(cluster_->console().finds(finding_code::start_failed));
+  }
+
+  bool has_fallen_back(const std::string& name) {
+    return node(name).running() && settings_of_node(name).plan().failed_start;
+  }
+};
+
+TEST_F(LateDatabase, LetsTheNodesReturnToTheStoredSettings) {
+  apply_by_command(9);
+  restart_all(15s);
+  run_for(14s);
+  ASSERT_EQ(settings_of_node("c").plan().source, settings_source::last_good);
+  expect_return_to(9s);
+}
+
+TEST_F(LateDatabase, LetsTheNodesReturnToTheirNewFile) {
+  for (const auto* name : {"a", "b", "c"}) set_retention(name, 7);
+  restart_all(15s);
+  run_for(14s);
+  ASSERT_TRUE(has_fallen_back("c"));
+  expect_return_to(7s);
+  EXPECT_EQ(changes(), "log.retain_seconds=7");
+}
+
+TEST_F(LateDatabase, ThatIsUpJustInTimeForTheFallbackIsNoDifferent) {
+  apply_by_command(9);
+  restart_all(3600s);
+  ASSERT_TRUE(cluster_->world().run_until([this] { return has_fallen_back("c"); }, 60s));
+  cluster_->database_is_up_at = 0s;
+  run_for(10s);
+  expect_return_to(9s);
+}
+
+TEST_F(Rollout, RetriesBadSettingsEverMoreRarelyAndNeverThoseThatCrash) {
+  for (const int retention : {retention_that_fails_an_actor, retention_that_crashes}) {
+    apply_by_command(retention);
+    node("a").restart();
+    run_for(15s);
+    const auto before = node("a").start_count();
+    // The pauses are 30 s, 90 s and 210 s, and each retry takes two starts.
+    run_for(200s);
+    EXPECT_EQ(node("a").start_count() - before, retention == retention_that_crashes ? 0u : 4u);
+    EXPECT_EQ(settings_of_node("a").plan().source, settings_source::last_good);
+    apply_by_command(9);
+    restart("a");
+  }
+}
+
 /// The cluster is open on loopback, and a new file closes it and opens `admin`.
 class RolloutOfUsers : public Rollout {
  protected:

@@ -227,6 +227,7 @@ void node_start::choose(const sources& found) {
   record = {hash_settings(chosen_settings(found.view)), build_};
   record.is_proven =
       previous_ && previous_->is_proven && previous_->settings_hash == record.settings_hash;
+  record.fallbacks = previous_ ? previous_->fallbacks : 0;
   plan_.has_other_source = is_fallback() || fallback_after(record, found).has_value();
   plan_.has_new_settings =
       plan_.source != settings_source::stored || has_other_good_settings(found.view);
@@ -293,6 +294,7 @@ bool node_start::record_failure(disk& storage, const std::string& error) const {
   auto record = directory_ ? load_start_record(storage) : std::nullopt;
   if (!record || record->is_proven) return false;
   record->error = error;
+  record->is_abandoned = true;
   // If the other source has just failed too, the two would alternate without a pause.
   return store_start_record(storage, *record) && plan_.has_other_source && !is_fallback();
 }

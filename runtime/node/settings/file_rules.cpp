@@ -3,6 +3,8 @@
 #include "runtime/config_file/setting_table.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 
+#include <algorithm>
+
 namespace understudy {
 
 settings_source choose_source(const file_facts& file) {
@@ -30,6 +32,15 @@ file_action next_file_action(const file_facts& file, const running_facts& node) 
   if (file.age == file_age::unrecorded) return file_action::record;
   if (file.equals_stored_settings && node.needs_restart) return file_action::restart;
   return file_action::none;
+}
+
+std::optional<unsigned> rounds_before_retry(const fallback_facts& fallback) {
+  if (!fallback.was_abandoned && !fallback.has_failed_too) return std::nullopt;
+  // With three nodes, the longest pause is about eight hours.
+  constexpr unsigned doublings_max = 10;
+  // If both sources have failed, nothing speaks against the settings, and the first retry is due.
+  const auto doublings = fallback.earlier_fallbacks + (fallback.has_failed_too ? 0 : 1);
+  return (1u << std::min(doublings, doublings_max)) - 1;
 }
 
 status check_file_may_run(const std::string& stored, const std::string& file, bool is_new) {

@@ -13,6 +13,7 @@
 #include <understudy/error.hpp>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace understudy {
@@ -84,6 +85,21 @@ settings_source choose_source(const file_facts& file);
 /// | is stored, but the node runs other values  | after a rollback elsewhere   | restart         |
 /// | any other                                  | a plain restart              | none            |
 file_action next_file_action(const file_facts& file, const running_facts& node);
+
+/// The facts about a node that has come up with its other source of settings.
+struct fallback_facts {
+  bool was_abandoned = false;   ///< The start_record::is_abandoned of the failed start.
+  bool has_failed_too = false;  ///< True if an actor has at first failed with the other source too.
+  unsigned earlier_fallbacks = 0;
+};
+
+/// Returns after how many rounds of restarts the node tries its usual source again, or nullopt if
+/// only the operator may do so. In one round, each node has one turn to restart.
+///
+/// A fallback only guesses that the settings are to blame. The cause may be a database that was
+/// late, and only another start can tell. The pause doubles, because bad settings cost two restarts
+/// each time.
+std::optional<unsigned> rounds_before_retry(const fallback_facts& fallback);
 
 /// Checks that a node may run the settings `file` in a cluster with the settings `stored`, which
 /// this version of the program need not be able to parse. A file that is not `is_new` serves only

@@ -51,20 +51,24 @@ std::optional<start_record> load_start_record(disk& storage) {
   const auto content = read_whole_file(storage, start_record_path(), start_record_bytes_max);
   if (!content) return std::nullopt;
   std::istringstream in{*content};
+  std::string first_line;
+  std::getline(in, first_line);
+  std::istringstream numbers{first_line};
   start_record record;
-  in >> record.settings_hash >> record.build >> record.is_proven;
-  if (!in) return std::nullopt;
-  std::getline(in >> std::ws, record.error);
+  numbers >> record.settings_hash >> record.build >> record.is_proven;
+  if (!numbers) return std::nullopt;
+  numbers >> record.is_abandoned >> record.fallbacks;  // Release 0.1.0 has not written these.
+  std::getline(in, record.error);
   record.error = printable(record.error);
   return record;
 }
 
 status store_start_record(disk& storage, const start_record& record) {
   if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
-  const auto stored =
-      replace_file(storage, start_record_path(),
-                   fmt::format("{} {} {:d}\n{}\n", record.settings_hash, record.build,
-                               record.is_proven, printable(record.error)));
+  const auto stored = replace_file(
+      storage, start_record_path(),
+      fmt::format("{} {} {:d} {:d} {}\n{}\n", record.settings_hash, record.build, record.is_proven,
+                  record.is_abandoned, record.fallbacks, printable(record.error)));
   // The way back must also work on a disk that fills up until the next start.
   if (stored) (void)reserve_replacement(storage, start_record_path(), start_record_bytes_max);
   return stored;

@@ -21,6 +21,11 @@ struct start_record {
   /// another cause, such as a port in use or a `kill`, which other settings would not cure.
   bool is_proven = false;
   std::string error = {};  ///< Why the start has failed, if the node knows.
+  /// True if the node has given up this start by itself, and so would do that again. After a crash
+  /// or a hanging actor, it depends on somebody to restart it.
+  bool is_abandoned = false;
+  /// How often the node has come up on a fallback since it last did with its usual source.
+  unsigned fallbacks = 0;
 
   friend bool operator==(const start_record&, const start_record&) = default;
 };

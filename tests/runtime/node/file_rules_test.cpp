@@ -75,6 +75,15 @@ TEST(FileRules, RestartANodeOnlyForTheSettingsOfItsOwnFile) {
   EXPECT_EQ(next_file_action({file_age::recorded, "", false}, outdated), file_action::none);
 }
 
+TEST(FileRules, RetryFailedSettingsWithAPauseThatDoubles) {
+  EXPECT_EQ(rounds_before_retry({}), std::nullopt) << "the node may not come back by itself";
+  EXPECT_EQ(rounds_before_retry({.has_failed_too = true}), 0u);
+  EXPECT_EQ(rounds_before_retry({.was_abandoned = true}), 1u);
+  EXPECT_EQ(rounds_before_retry({.was_abandoned = true, .earlier_fallbacks = 2}), 7u);
+  EXPECT_EQ(rounds_before_retry({.has_failed_too = true, .earlier_fallbacks = 2}), 3u);
+  EXPECT_EQ(rounds_before_retry({.was_abandoned = true, .earlier_fallbacks = 100}), 1023u);
+}
+
 TEST(FileRules, RefuseAFileThatTheDataForbids) {
   const std::string file = "cluster.name = 'demo'\nservice.kv.replicas = 3\n";
   const std::string of_later_release = "log.later_key = 1\n";

@@ -157,6 +157,16 @@ class BadValue(unittest.TestCase):
         self.restart("c", self.good)
         self.cluster.wait_until_ready()
 
+    def test_a_good_value_returns_after_a_late_database(self):
+        self.await_good_start_of_c("")
+        (outage := self.cluster.directory / "database.down").touch()
+        self.apply_and_restart_c("workers = 2")
+        self.cluster.wait_until("the fallback", lambda: "of its last good start" in self.cluster.output("c")
+                                and "release_failing" in self.findings())
+        outage.unlink()
+        self.await_good_start_of_c("workers = 2")
+        self.cluster.wait_until_ready()
+
     def test_a_good_value_needs_one_start(self):
         self.restart("c", self.with_store("workers = 2"))
         self.cluster.wait_until_ready()

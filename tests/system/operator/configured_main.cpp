@@ -3,7 +3,7 @@
 // - `database` names a file that the factory opens.
 // - `log` may have variables. The factory refuses any value, and quotes it.
 // - With `workers = 0`, the start() of an actor crashes. With -1 it throws, and with 10 it never
-//   ends.
+//   ends. It also throws while the file `database.down` exists.
 //
 // With UNDERSTUDY_TEST_BAD_RELEASE, this is another release, whose actor never starts.
 #include <understudy/app.hpp>
@@ -36,6 +36,7 @@ void read_store(const understudy::toml_reader& file, const understudy::cluster_c
 struct pool : understudy::actor {
   understudy::coroutine<> start() {
     if (is_bad_release) throw std::runtime_error{"the release has a bug"};
+    if (std::ifstream{"database.down"}) throw std::runtime_error{"the database is down"};
     if (settings.workers == 0) std::abort();  // A sanitizer would report any other signal.
     if (settings.workers < 0) throw std::runtime_error{"the pool has no workers"};
     if (settings.workers == 10) co_await after(std::chrono::hours{1});

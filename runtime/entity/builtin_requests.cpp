@@ -195,7 +195,14 @@ class outbox_operation {
   /// not have seen the latest position yet.
   void check_sequence(const std::string& source, std::uint64_t number, std::uint64_t last) {
     if (number == last + 1 || owner_.is_multi_writer) return;
-    const auto from = channel_name::parse(source).group();
+    // A service that was deleted and added again has begun anew at its end of the channel.
+    const auto cluster = host_.node().view();
+    const auto sender = channel_name::parse(source);
+    const bool is_receiver_new = last == 0 && cluster->deleted_services.contains(owner_.name());
+    const bool is_sender_new = number == 1 && cluster->deleted_services.contains(sender.service);
+    if (is_receiver_new || is_sender_new) return;
+
+    const auto from = sender.group();
     const auto to = group_name(owner_.name(), view_.partition());
     events_.push_back(
         fmt::format("{} received message {} after message {} from {}: {} has lost data or was "

@@ -110,6 +110,21 @@ TEST_F(Inbox, DecidesWhichMessagesMoveToMorePartitions) {
   EXPECT_EQ(plan.find(channel, 2)->number, 1u);
 }
 
+TEST_F(Inbox, ReportsNoLossAfterEitherServiceWasDeletedAndAddedAgain) {
+  const auto record_deletion = [this](const std::string& service) {
+    auto next = *host_->node().view();
+    next.deleted_services = {{service, ++next.version}};
+    ASSERT_TRUE(host_->node().views->publish(std::move(next)));
+  };
+  record_deletion("courier");
+  EXPECT_EQ(deliver({{5, 100, 7}}), "");
+  EXPECT_THAT(deliver({{8, 200, 7}}), HasSubstr("courier has lost data"));
+  record_deletion("other");
+  EXPECT_EQ(deliver({{1, 300, 9}, {2, 300, 9}, {3, 300, 9}}), "");
+  EXPECT_THAT(deliver({{2, 400, 11}}), HasSubstr("other/0 has lost data"));
+  EXPECT_EQ(handled(), 6u);
+}
+
 TEST_F(Inbox, ReportsAGapAfterItsOwnRestore) {
   EXPECT_THAT(deliver({{5, 100}}), HasSubstr("courier has lost data or was restored"));
   EXPECT_EQ(handled(), 1u);

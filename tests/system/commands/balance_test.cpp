@@ -389,6 +389,20 @@ struct NameServers : Balance {
   std::map<std::string, std::unique_ptr<program>> nodes;
 };
 
+TEST_F(NameServers, DoNotBlameTheChecksWhileTheyWaitForTheirCluster) {
+  write_config(2, 1, "", fast_tcp);
+  start_both();
+  nodes.clear();
+  std::filesystem::remove_all(directory.path() + "/b");
+  nodes["b"] = start("b");
+  std::string status;
+  EXPECT_TRUE(understudy::test::eventually([&] {
+    status = test::run(balance, {"status", "--config", file}).output;
+    return status.find("web1") != std::string::npos;
+  })) << status;
+  EXPECT_THAT(status, testing::Not(HasSubstr("timeout of the checks")));
+}
+
 TEST_F(NameServers, ReportAnEditedBackendThatIsNotInEffect) {
   write_config(2, 1, "", fast_tcp);
   start_both();

@@ -8,7 +8,9 @@
 // A *backend* is a server that the zone's names resolve to. The health checker calls it a target.
 #include "actors/failover/active_active/dns/zone_actor.hpp"
 
+#include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
+#include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/ports/whole_file.hpp"
@@ -108,13 +110,14 @@ caf::behavior zone_actor::make_behavior() {
   checker_ = spawn_checker(system(), shared_node(), setup_.prober, setup_.targets, handle());
   link_to(checker_);
   after(startup_deadline_ - now(), [this] { update_zone(); });
+  post(node().registry->find(partition_manager_key()), watch_view{handle()});
   tick();
 
   // The actor receives the results of the local checks, and those of the other nodes.
   dispatch_table table{
       {on<message::HealthReport>(std::bind_front(&zone_actor::on_health_report, this))}};
-  return serve(std::move(table),
-               {[this](const check_changed& change) { on_check_changed(change); }});
+  return serve(std::move(table), {[this](const check_changed& change) { on_check_changed(change); },
+                                  [this](const view_changed&) { update_zone(); }});
 }
 
 void zone_actor::on_exit() {
@@ -198,7 +201,15 @@ void zone_actor::update_zone() {
 
   // The first answers wait for the cluster view and for the checks, so that they name no dead
   // backend.
-  if (!serving_ && (node().view()->is_provisional || !can_start_serving(votes))) return;
+  if (!serving_ && node().view()->is_provisional) {
+    // The status names the missing cluster, and waiting for the checks would not help.
+    node().notices->replace(name(), {});
+    return;
+  }
+  if (!serving_ && !can_start_serving(votes)) {
+    node().notices->replace(name(), {findings::checks_pending({node().name})});
+    return;
+  }
 
   // Report each backend whose health differs from what the answers assume.
   std::vector<bool> healthy(votes.size());

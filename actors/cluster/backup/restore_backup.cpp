@@ -181,10 +181,7 @@ class restore_run {
     // Each partition of the backup must map to a whole number of partitions of the cluster.
     for (const auto& [name, count] : content_.partitions) {
       const auto found = agents_.services().find(name);
-      if (found == agents_.services().end())
-        return failure{errc::invalid_config,
-                       "the backup has the service " + name +
-                           ", which this cluster lacks or does not replicate"};
+      if (found == agents_.services().end()) return missing_service_error(name, "this cluster");
       const auto new_count = found->second.partitions;
       if (auto fits = check_partition_count(name, count, new_count); !fits) return fits.error();
       if (new_count != count) multiplied_[name] = new_count;
@@ -400,6 +397,15 @@ class restore_run {
 };
 
 }  // namespace
+
+// Leaving the service out would strand the messages and the open requests that wait for it.
+failure missing_service_error(const std::string& service, std::string_view lacking) {
+  return {errc::invalid_config,
+          fmt::format("the backup has the service {0}, which {1} lacks or does not replicate; "
+                      "restore with a version and settings that have {0}, then upgrade, and run "
+                      "`services delete {0}`",
+                      service, lacking)};
+}
 
 result<restore_report> verify_backup(const byte_source& file, const restore_options& options) {
   manifest content;

@@ -47,6 +47,9 @@ struct restore_report {
   std::string held_work = {};  ///< Names what waits for `restore --resume`. May be empty.
 };
 
+/// Returns the error for a backup with `service`, which `lacking`, such as "this program", lacks.
+failure missing_service_error(const std::string& service, std::string_view lacking);
+
 /// Verifies a backup file without contacting a cluster. Returns the errors of read_file().
 result<restore_report> verify_backup(const byte_source& file, const restore_options& options);
 

@@ -1,5 +1,6 @@
 // A shop with polls, people and one parcel. The environment variable RELEASE selects the type of
-// the parcel, adds a record with an annotation that cannot take effect, or groups some keys.
+// the parcel, adds a record with an annotation that cannot take effect, groups some keys, or adds a
+// service.
 #include <understudy/app.hpp>
 
 #include "tests/runtime/service/crdt/polls.hpp"
@@ -55,13 +56,19 @@ int main(int argc, char** argv) {
       {"first", add_parcel<Parcel>},      {"nested", add_parcel<Parcel>},
       {"grouped", add_parcel<Parcel>},    {"noted", add_parcel<Noted>},
       {"counted", add_parcel<Counted>},   {"paid", add_parcel<Paid>},
-      {"debtless", add_parcel<Debtless>}, {"swapped", add_parcel<Swapped>}};
+      {"debtless", add_parcel<Debtless>}, {"swapped", add_parcel<Swapped>},
+      {"billing", add_parcel<Parcel>}};
   understudy::service shop{"shop"};
   shop.add<poll>("poll").add<person>("person");
   parcels.at(release)(shop);
   if (release == "nested") shop.kind<merges::Box<merges::Person>>("box");
   if (release == "grouped")
     shop.partition_by([](std::string_view key) { return key.starts_with("cart-") ? "cart" : key; });
-  return understudy::main(argc, argv,
-                          understudy::app{.name = "shop", .services = {shop}, .version = release});
+  understudy::app application{.name = "shop", .services = {shop}, .version = release};
+  if (release == "billing") {
+    understudy::service billing{"billing"};
+    billing.add<person>("payer");
+    application.services.push_back(billing);
+  }
+  return understudy::main(argc, argv, application);
 }

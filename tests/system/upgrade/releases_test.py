@@ -160,6 +160,23 @@ class Releases(unittest.TestCase):
         self.assertEqual(target.run_release("swapped").parcel(), "(status = shipped, credit = 700, debt = 5)")
         self.assertIn("has changed its number", target.refusal_of("first"))
 
+    def test_a_backup_with_a_dropped_service_is_refused_with_a_way_that_works(self):
+        shop = self.enterContext(Shop("[service.billing]")).run_release("billing")
+        shop.parcel(700)
+        shop.command("backup", "--to", backup := shop.directory / "whole.backup", release="billing")
+        advice = "has the service billing.*restore with a version and settings that have billing.*services delete billing"
+        refusing = self.enterContext(Shop()).run_release("first")
+        for options in [], ["--verify-only"]:
+            self.assertRegex(refusing.command("restore", "--from", backup, *options, code=1), advice)
+
+        target = self.enterContext(Shop("[service.billing]")).run_release("billing")
+        target.command("restore", "--from", backup, release="billing")
+        target.config.write_text(target.config.read_text().replace("[service.billing]", ""))
+        target.run_release("first")
+        target.wait_until("the unused service", lambda: "no node runs the service billing" in target.command("status"))
+        target.command("services", "delete", "billing", "--yes")
+        self.assertEqual(target.parcel(), SHIPPED)
+
     def test_the_new_cluster_remembers_the_versions_of_the_backup(self):
         backup = self.shipped_by("noted").backup()
         target = self.enterContext(Shop()).run_release("first")

@@ -324,6 +324,17 @@ void plan_creation(const discovered_cluster& found, backup::restore_options& set
   };
 }
 
+/// Checks that a cluster of `application` could take a backup with `content`.
+status check_program(const app& application, const backup::manifest& content,
+                     const restore_command_options& options) {
+  for (const auto& [name, count] : content.partitions)
+    if (std::ranges::count(application.services, name, &service::name) == 0)
+      return backup::missing_service_error(name, "this program");
+  const auto types = describe_stored_types(application.services, application.version);
+  const auto merged = add_schemas_to_backup(content.schemas, types, options.accepted_schema_change);
+  return merged ? status{done{}} : merged.error();
+}
+
 /// `found` is null if and only if `options.verify_only` is set.
 int run_restore_command(const cli_context& context, const discovered_cluster* found,
                         const restore_command_options& options) {
@@ -352,11 +363,7 @@ int run_restore_command(const cli_context& context, const discovered_cluster* fo
   progress.clear();
   if (!report) return report_failure(report.error().text);
   if (options.verify_only)  // A restore checks the programs of the nodes instead.
-    if (const auto readable =
-            add_schemas_to_backup((*report).content.schemas,
-                                  describe_stored_types(application.services, application.version),
-                                  options.accepted_schema_change);
-        !readable)
+    if (const auto readable = check_program(application, (*report).content, options); !readable)
       return report_failure(options.from + " is intact, but " + readable.error().text);
   print_backup_warnings((*report).content);
   if ((*report).content.schemas.empty())

@@ -566,6 +566,7 @@ executed_batch replica_core::execute(request_slice& slice, const execute_options
   auto& replication = open_->replication;
   schedule_flush();
   replication.record_activity();
+  if (!is_merging()) open_->lost_writes.before_write();
   auto result = open_->executor.execute(slice, options, replication.stable_vector());
   replication.allow_on_full_disks(open_->executor.last_delete_index());
   open_->move.record_request();

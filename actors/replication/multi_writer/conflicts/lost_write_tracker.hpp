@@ -53,6 +53,11 @@ class lost_write_tracker {
   void on_snapshot_installed();
   /// Starts the scans and disk writes that are due. Must be called on each heartbeat.
   void tick();
+  /// Gives the store its first stable vector, if the peers have reported. Must be called before a
+  /// write, which could otherwise compact no counter until the first tick() after a restart.
+  void before_write() {
+    if (stable_vector_.empty()) update_stable_vector();
+  }
 
   /// Returns the number of records whose lost writes are not yet determined.
   std::size_t unresolved_count() const { return unresolved_.size(); }

@@ -312,7 +312,7 @@ TEST_F(ExpiryMerging, CounterDoesNotGrowWithRestarts) {
   for (int i = 0; i < 10; ++i) {
     cluster_.node("a").restart();
     ASSERT_TRUE(all_lead(cluster_));
-    cluster_.advance(2s);
+    cluster_.advance(10ms);  // Long enough to hear from node b, but less than a heartbeat.
     ASSERT_EQ(run("a", {"INCR", "n"}), std::to_string(i + 1));
     cluster_.advance(2s);
     sizes.push_back(cluster_.node("a").replicas().front()->record_bytes());

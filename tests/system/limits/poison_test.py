@@ -161,7 +161,7 @@ class PoisonRequests(unittest.TestCase):
             if cluster.resident_bytes("a") > limit_mib << 19:
                 self.skipTest("a sanitizer takes the memory")
             cluster.provoke("a", ENTITY, bug="nullWrite")
-            usage = os.wait4(cluster.processes.pop("a").pid, 0)[2]
+            usage = os.wait4(cluster.processes["a"].pid, 0)[2]
             self.assertLessEqual(usage.ru_maxrss, limit_mib << 10)
             self.assertIn("#0 understudy::fragile::strike(", cluster.output("a"))
 

@@ -118,11 +118,8 @@ struct effect_runner::attempt {
 
     // If the handler crashes the process, the crash ledger learns which effect was running.
     const work_scope scope{recorder, work};
-    (void)understudy::http::take_unchecked_failure();  // An earlier attempt on this thread may have
-                                                       // thrown.
     handler->run(call);
-    if (const auto unchecked = understudy::http::take_unchecked_failure(); !unchecked.empty())
-      throw rejected{unchecked + "; the handler has not checked ok() or the status"};
+    if (writes) writes->require_checked_failures();
     conclude_with_reply(host, to_bytes(reply));
   } catch (const rejected& e) {
     const bool has_undone_writes = dynamic_cast<const undone*>(&e) != nullptr;

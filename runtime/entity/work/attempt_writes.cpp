@@ -2,6 +2,8 @@
 
 #include <understudy/service.hpp>
 
+#include "runtime/core/printable.hpp"
+
 #include <fmt/format.h>
 #include <strings.h>
 
@@ -11,6 +13,9 @@
 namespace understudy::entities {
 
 namespace {
+
+/// How much of a failed response's body an error shows.
+constexpr std::size_t shown_response_bytes_max = 200;
 
 bool is_safe_method(std::string_view method) {
   return method == "GET" || method == "HEAD" || method == "OPTIONS" || method == "TRACE";
@@ -34,8 +39,25 @@ std::string idempotency_key_in(const http::request& request) {
 
 }  // namespace
 
+std::string describe_failure(const http::request& request, const http::response& response) {
+  const auto excerpt = response.body.substr(0, shown_response_bytes_max);
+  return fmt::format("{} to {}: status {}{}", request.method, host_of_url(request.url),
+                     int{response.status}, excerpt.empty() ? "" : ": " + printable(excerpt));
+}
+
 http::response attempt_writes::exchange(const http::request& request, std::stop_token stop) {
-  if (is_safe_method(request.method)) return network_->exchange(request, std::move(stop));
+  auto response = is_safe_method(request.method) ? network_->exchange(request, std::move(stop))
+                                                 : write(request, std::move(stop));
+  if (response.ok()) return response;
+
+  const std::lock_guard lock{mutex_};
+  std::erase_if(failures_, [](const auto& each) { return each.is_checked->load(); });
+  failures_.push_back({describe_failure(request, response)});
+  response.status = {response.status, failures_.back().is_checked};
+  return response;
+}
+
+http::response attempt_writes::write(const http::request& request, std::stop_token stop) {
   const std::pair key{origin_of_url(request.url), idempotency_key_in(request)};
 
   // Count the write first, because one that ends with an exception may have been executed.
@@ -62,6 +84,13 @@ http::response attempt_writes::exchange(const http::request& request, std::stop_
 bool attempt_writes::may_have_written() const {
   const std::lock_guard lock{mutex_};
   return unrefused_writes_ > 0;
+}
+
+void attempt_writes::require_checked_failures() const {
+  const std::lock_guard lock{mutex_};
+  for (const auto& each : failures_)
+    if (!*each.is_checked)
+      throw rejected{each.description + "; the handler has not checked ok() or the status"};
 }
 
 }  // namespace understudy::entities

@@ -3,6 +3,7 @@
 #include <understudy/service.hpp>
 
 #include "runtime/core/printable.hpp"
+#include "runtime/entity/work/attempt_writes.hpp"
 #include "runtime/ports/http_transport.hpp"
 
 #include <strings.h>
@@ -10,7 +11,6 @@
 #include <algorithm>
 #include <ctime>
 #include <iomanip>
-#include <map>
 #include <optional>
 #include <sstream>
 #include <utility>
@@ -21,12 +21,6 @@ namespace {
 
 /// The limit of `Retry-After` keeps a wrong header from stopping a flow for years.
 constexpr std::int64_t retry_after_seconds_max = 86'400;
-/// How much of a failed response's body an error shows.
-constexpr std::size_t shown_response_bytes_max = 200;
-
-/// The descriptions of the failed responses that this thread has received and not checked.
-thread_local std::map<std::uint32_t, std::string> unchecked_responses;
-thread_local std::uint32_t last_failed_response = 0;
 
 /// Returns true if `text` is a token (RFC 9110, 5.6.2), as a method and a header's name must be.
 bool is_http_token(std::string_view text) {
@@ -105,15 +99,6 @@ void normalize_headers(response& received) {
 
 }  // namespace
 
-void status_code::note_check() const {
-  unchecked_responses.erase(failure_);
-}
-
-std::string take_unchecked_failure() {
-  const auto unchecked = std::exchange(unchecked_responses, {});
-  return unchecked.empty() ? std::string{} : unchecked.begin()->second;
-}
-
 client::client(std::shared_ptr<http_transport> transport, std::string idempotency_key,
                std::stop_token stop, std::int64_t now_ms)
     : transport_(std::move(transport)),
@@ -152,19 +137,13 @@ response client::send(request outgoing) const {
                  " bytes; raise response_bytes_max");
   normalize_headers(received);
 
-  if (received.ok()) return received;
-  const auto excerpt = received.body.substr(0, shown_response_bytes_max);
-  const auto error = failed("status " + std::to_string(received.status) +
-                            (excerpt.empty() ? "" : ": " + printable(excerpt)));
-
-  // A timeout (408), a rate limit (429) and a server's error may pass. The effect judges the rest.
-  const bool is_temporary =
-      received.status == 408 || received.status == 429 || received.status >= 500;
-  if (is_temporary)
-    throw retry_after{requested_delay(std::move(received.headers), now_ms_), error.what()};
-  received.status.failure_ = ++last_failed_response;
-  unchecked_responses[received.status.failure_] = error.what();
-  return received;
+  // A timeout (408), a rate limit (429) and a server's error may pass. The effect judges the rest,
+  // so this look must not count as its own.
+  const int status = received.status.value_;
+  const bool is_temporary = status == 408 || status == 429 || status >= 500;
+  if (!is_temporary) return received;
+  throw retry_after{requested_delay(std::move(received.headers), now_ms_),
+                    entities::describe_failure(outgoing, received)};
 }
 
 response client::get(std::string url) const {

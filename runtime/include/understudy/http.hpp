@@ -10,6 +10,7 @@
 /// A failure that a later attempt may not meet throws std::runtime_error, so that the effect is
 /// retried. In a simulated cluster, `cluster_options::answer_http` replaces the network.
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -18,6 +19,7 @@
 #include <stdexcept>
 #include <stop_token>
 #include <string>
+#include <utility>
 
 namespace understudy {
 
@@ -62,23 +64,21 @@ class status_code {
  public:
   /// Creates the status `value`.
   status_code(int value) : value_(value) {}  // NOLINT(google-explicit-constructor)
+  /// @internal Creates a status that sets `is_read` when any thread reads it.
+  status_code(int value, std::shared_ptr<std::atomic<bool>> is_read)
+      : value_(value), is_read_(std::move(is_read)) {}
   /// Returns the code.
   operator int() const {  // NOLINT(google-explicit-constructor)
-    if (failure_ != 0) note_check();
+    if (is_read_) *is_read_ = true;
     return value_;
   }
 
  private:
   friend class client;
-  void note_check() const;
 
   int value_;
-  std::uint32_t failure_ = 0;  ///< Identifies a failure that must be read on this thread, or is 0.
+  std::shared_ptr<std::atomic<bool>> is_read_;
 };
-
-/// @internal Forgets the failed responses of this thread whose status nobody has read. Returns the
-///   description of the first, or an empty string.
-std::string take_unchecked_failure();
 
 /// The response of an outside service.
 struct [[nodiscard("a status such as 404 throws nothing: check ok()")]] response {

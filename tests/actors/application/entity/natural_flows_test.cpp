@@ -7,6 +7,7 @@
 
 #include <gmock/gmock.h>
 
+#include <future>
 #include <set>
 
 #include "tests/actors/application/entity/natural.capnp.h"
@@ -23,8 +24,11 @@ struct bank : us::effect {
 
   void on(Charge::Reader charge) {
     const std::string url = "https://bank.example.com/charges";
-    if (charge.getHow() == Charge::How::UNCHECKED) return (void)http().post(url, "decline").body;
-    if (charge.getHow() == Charge::How::TOLERATED) return (void)http().post(url, "decline").ok();
+    const auto decline_on_another_thread = [&] {
+      return std::async(std::launch::async, [&] { return http().post(url, "decline"); }).get();
+    };
+    if (charge.getHow() == Charge::How::UNCHECKED) return (void)decline_on_another_thread().body;
+    if (charge.getHow() == Charge::How::TOLERATED) return (void)decline_on_another_thread().ok();
     if (!http().post(url, charge.getHow() == Charge::How::DECLINED ? "decline" : "5").ok())
       throw us::rejected{"declined"};
     switch (charge.getHow()) {

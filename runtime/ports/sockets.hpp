@@ -35,6 +35,7 @@ class byte_stream {
   virtual input read(std::size_t bytes_max) = 0;
   /// Sends a prefix of `bytes` and returns its size, or nullopt if the connection is broken. After
   /// a partial write, `on_ready` follows, and the next write must begin with the remaining bytes.
+  /// An empty write only tests the connection.
   virtual std::optional<std::size_t> write(std::string_view bytes) = 0;
   /// Tells the client that the output is complete. The stream can still read.
   virtual void shut_down() = 0;

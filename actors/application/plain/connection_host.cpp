@@ -139,6 +139,8 @@ class connection_host final : public actor_host, private call_transport {
   static constexpr std::size_t piece_bytes_max = port_calls::turn_calls;
   /// A client whose output has been backed up for this long is a slow reader.
   static constexpr duration slow_reader_time = std::chrono::milliseconds{250};
+  /// How often the host tests a connection whose input it holds back.
+  static constexpr duration probe_interval = std::chrono::seconds{1};
 
   caf::behavior make_behavior() override {
     socket_->on_change = [this] { wake(); };
@@ -191,6 +193,7 @@ class connection_host final : public actor_host, private call_transport {
 
   void serve_input() {
     deliver_input();
+    probe_held_connection();
     const bool is_input_complete = socket_->has_input_ended() && input_.empty();
     if (is_input_complete || is_stopping()) phase_ = phase::draining;
 
@@ -349,6 +352,16 @@ class connection_host final : public actor_host, private call_transport {
     input_ = rest;
   }
 
+  /// A reset shows only in a read or a write, and an actor that takes no input may never cause
+  /// either. Behind unread input, a reset causes no event, so the probe repeats.
+  void probe_held_connection() {
+    const bool is_held = socket_->is_readable() && !takes_input();
+    if (!is_held || has_deadline_ || has_probe_timer_) return;
+    socket_->probe();
+    has_probe_timer_ = true;
+    scope().after(probe_interval, task{[this] { has_probe_timer_ = false; }});
+  }
+
   /// Returns true if the client's input may run. If the client seems to block another node, its
   /// input pauses for one heartbeat, because the handler on that node may only be slow.
   bool is_client_admitted() {
@@ -444,6 +457,7 @@ class connection_host final : public actor_host, private call_transport {
   std::string input_;                  ///< Has been read, but not yet passed to the object.
   std::size_t tolerated_backlog_ = 0;  ///< The unsent bytes that do not hold back the input.
   bool has_backlog_timer_ = false;
+  bool has_probe_timer_ = false;
   timer wake_timer_;
   bool is_suspected_ = false;  ///< True while this client seems to block another node.
   bool has_deadline_ = false;  ///< True once the client's departure has started a timer.

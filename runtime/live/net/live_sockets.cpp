@@ -102,7 +102,7 @@ class live_stream final : public byte_stream {
   /// With TLS, a record counts as written only once the kernel has taken all of it. The caller thus
   /// keeps calling until nothing waits here.
   std::optional<std::size_t> write(std::string_view bytes) override {
-    if (!tls_) return send(bytes);
+    if (!tls_ || bytes.empty()) return send(bytes);
     for (std::size_t written = 0;;) {
       // Finish the current record, which may be left from an earlier call.
       if (!send_sealed()) return std::nullopt;

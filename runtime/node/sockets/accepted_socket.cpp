@@ -86,6 +86,10 @@ void accepted_socket::write_and_clear(std::string& bytes) {
   if (bytes.capacity() > queue_piece_bytes) bytes.shrink_to_fit();
 }
 
+void accepted_socket::probe() {
+  if (is_open() && !stream_->write({})) break_output();
+}
+
 /// Writes as much of `bytes` as the stream accepts. Returns the rest, which must wait in the queue.
 std::string_view accepted_socket::send_directly(std::string_view bytes) {
   if (!is_open() || is_output_broken_) return {};

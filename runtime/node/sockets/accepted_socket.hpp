@@ -54,8 +54,11 @@ class accepted_socket : public std::enable_shared_from_this<accepted_socket> {
   void write(std::string_view bytes);
   /// Like write(), but takes over a large buffer instead of copying it. Leaves `bytes` empty.
   void write_and_clear(std::string& bytes);
-  /// Returns true once a write has failed. All output is then discarded, but the socket stays open,
-  /// because a client may hang up before the user has read its input.
+  /// Finds out whether the connection was reset or has timed out, and neither reads nor sends a
+  /// byte. Afterwards, check is_output_broken().
+  void probe();
+  /// Returns true once a write or a probe has failed. All output is then discarded, but the socket
+  /// stays open, because a client may hang up before the user has read its input.
   bool is_output_broken() const { return is_output_broken_; }
   /// Returns the bytes in the queue. If there are any, the output is backed up.
   std::size_t unsent_bytes() const { return unsent_bytes_; }

@@ -52,6 +52,7 @@ struct teller : us::connection {
           break;
         case 'W': watch(shared_tank, [this](Add::Reader state) { show(state); }); break;
         case 'P': pause_reading(), after(1s, [this] { resume_reading(); }); break;
+        case 'H': pause_reading(); break;
         case 'T': after(1h, [] {}); break;
         case 'B': write(std::string(8 << 10, '.')); break;
         case 'A': write(peer().address); break;
@@ -196,6 +197,21 @@ TEST_F(Connections, FinishTheirCallsAndJobsAfterTheInputHasEnded) {
   client.close(/*still_reads=*/true);
   ASSERT_TRUE(cluster.advance_until([&] { return !client.is_open(); }, 30s));
   EXPECT_EQ(client.received(), "ccj");
+}
+
+TEST_F(Connections, EndAfterAResetAlthoughTheyArePausedForGood) {
+  const auto quiet = send("H"), unread = send("H"), present = send("H");
+  cluster.advance(1s);
+  unread.send("-");
+  present.send("-");
+  cluster.advance(1s);
+  quiet.close();
+  unread.close();
+  cluster.advance(5min - 1s);
+  EXPECT_EQ(seen.stops, 0) << "a paused actor may still hold commands of its client";
+  cluster.advance(3s);
+  EXPECT_EQ(seen.stops, 2);
+  EXPECT_TRUE(present.is_open());
 }
 
 TEST_F(Connections, FailAloneAndAppearInTheStatus) {

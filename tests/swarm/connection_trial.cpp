@@ -49,6 +49,7 @@ struct line_echo : connection {
       case 'w': return last_wills.push_back(text);
       case 'c': return call<Idle>(ref<clerk>{node().name}).then(reply);
       case 'j': return run_job([] {}).then(reply);
+      case 'v': return reply_after_watch(text);
       case 'q':
         // The tasks that send or reject these calls are still in the mailbox when stop() runs.
         call<Get>(ref<tally>{"quitters"});
@@ -60,8 +61,15 @@ struct line_echo : connection {
       default: write(text);
     }
   }
+  void reply_after_watch(const std::string& text) {
+    watches[text] = watch(ref<tally>{"quitters"}, [this, text](const update<Tally>&) {
+      write(text);
+      watches.at(text).cancel();
+    });
+  }
 
   actor_ledger& ledger;
+  std::map<std::string, watch_handle> watches;  ///< By line.
   std::string line;
   std::vector<std::string> last_wills;
   bool has_stopped = false;
@@ -130,7 +138,7 @@ std::string connection_trial::find_miscounted_command(const client& of) const {
 void connection_trial::act(client& self) {
   if (self.has_ended_input) return;
   self.socket.set_reading(random_.bernoulli(0.7));
-  const std::string letters = random_.bernoulli(0.1) ? "ecqx" : "eccjbp";
+  const std::string letters = random_.bernoulli(0.1) ? "ecqx" : "eccjbpv";
   const bool floods = random_.bernoulli(0.05);
   for (auto count = floods ? 300 : random_.between(1, 6); count > 0; --count) {
     const char letter = floods ? 'c' : letters[random_.between(0, letters.size() - 1)];

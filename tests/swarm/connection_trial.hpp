@@ -1,10 +1,10 @@
 #pragma once
 /// Opens TCP connections to the actors of on_each_connection() during the storm.
 ///
-/// A client sends lines that ask for a reply at once, or after a call, a job or a pause, or that
-/// make the actor close or throw. It may flood, stop reading, end its input, or leave. Under all
-/// faults, a client gets only replies to its own lines, each at most once. It gets all of them
-/// unless its actor or its node had a reason to end the connection.
+/// A client sends lines that ask for a reply at once, or after a call, a job, a watch or a pause,
+/// or that make the actor close or throw. It may flood, stop reading, end its input, or leave.
+/// Under all faults, a client gets only replies to its own lines, each at most once. It gets all of
+/// them unless its actor or its node had a reason to end the connection.
 ///
 /// Other clients send commands and hang up. Each command makes a call, at once or in stop(), which
 /// runs at most once, and exactly once without faults.

@@ -118,7 +118,7 @@ class connection_host final : public actor_host, private call_transport {
   enum class phase {
     starting,  ///< start() waits for room at the port.
     serving,   ///< The actor gets its input, even if the client has left.
-    draining,  ///< No input follows. The actor gets the results of its calls and jobs.
+    draining,  ///< No input follows. The actor gets the results that it waits for.
     /// stop() waits for room at the port, and nothing else runs. The socket stays open, so that the
     /// limit on connections also bounds these actors.
     closing,
@@ -210,9 +210,11 @@ class connection_host final : public actor_host, private call_transport {
   /// complete.
   bool must_close() {
     if (client_.is_closing_ || socket_->is_closed() || has_expired_) return true;
-    // A paused actor may still hold commands of its client.
-    const bool is_idle =
-        calls_.empty() && scope().job_count() == 0 && (!client_.is_paused_ || is_stopping());
+    // A paused actor may still hold commands of its client, and the first result of a watch may be
+    // the reply to one. Neither has a timeout, so a shutdown does not wait for them.
+    const bool may_have_work = client_.is_paused_ || unsettled_watches_.use_count() > 1;
+    const bool awaits_results = !calls_.empty() || scope().job_count() > 0;
+    const bool is_idle = !awaits_results && (!may_have_work || is_stopping());
     return phase_ == phase::draining && is_idle;
   }
 
@@ -284,6 +286,7 @@ class connection_host final : public actor_host, private call_transport {
     if (watches_.size() == watches_.capacity())
       std::erase_if(watches_, [](const auto& each) { return each.expired(); });
     watches_.push_back(watch);
+    watch->on_settled = [counted = unsettled_watches_] {};
     next_.start_watch(std::move(watch));
   }
   monitor_token start_monitor(monitor_request request) override {
@@ -453,6 +456,8 @@ class connection_host final : public actor_host, private call_transport {
   phase phase_ = phase::starting;
   std::list<std::shared_ptr<call_state>> calls_;  ///< The pending calls.
   std::vector<std::weak_ptr<watch_state>> watches_;
+  /// Each watch holds a copy until its first result or its end.
+  const std::shared_ptr<void> unsettled_watches_ = std::make_shared<bool>();
   std::size_t pending_bytes_ = 0;      ///< The estimated memory of `calls_`.
   std::string input_;                  ///< Has been read, but not yet passed to the object.
   std::size_t tolerated_backlog_ = 0;  ///< The unsent bytes that do not hold back the input.

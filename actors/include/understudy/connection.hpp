@@ -18,9 +18,10 @@ struct connection_peer {
 /// but no address, and so no requests.
 ///
 /// The actor ends with its connection. If the client leaves, the actor first gets the received
-/// input, and the results of its calls and jobs. Then stop() runs, unless the actor has failed. Its
-/// calls are sent, and it can await them as a coroutine. No earlier callback runs any more, and
-/// what it writes reaches the client only in a shutdown. An exception closes only this connection.
+/// input, the results of its calls and jobs, and the first result of each watch. Then stop() runs,
+/// unless the actor has failed. Its calls are sent, and it can await them as a coroutine. No
+/// earlier callback runs any more, and what it writes reaches the client only in a shutdown. An
+/// exception closes only this connection.
 class connection : public actor {
  public:
   /// Receives the next piece of the input, which is valid until the function returns. A piece may

@@ -47,6 +47,16 @@ class OnLoopback(unittest.TestCase):
                 each.close()
             cluster.wait_until("the connections to end", lambda: 'understudy_connections{protocol="lines"} 0' in cluster.get("a", "/metrics"))
 
+    def test_a_client_that_closes_its_sending_side_gets_the_posts(self):
+        with ChatCluster(PROGRAM, "a") as cluster:
+            cluster.start("a")
+            cluster.post("a", "hall", "first").close()
+            for _ in range(10):
+                with cluster.connect("a") as client:
+                    client.sendall(b"hall bob\n")
+                    client.shutdown(socket.SHUT_WR)
+                    self.assertIn(b"~ann: first\n", client.makefile("rb").read())
+
     def test_tls_carries_more_than_the_buffers_hold_and_ends_with_a_goodbye(self):
         with ChatCluster(PROGRAM, "a", tls=True) as cluster:
             cluster.start("a")

@@ -199,6 +199,16 @@ TEST_F(Connections, FinishTheirCallsAndJobsAfterTheInputHasEnded) {
   EXPECT_EQ(client.received(), "ccj");
 }
 
+TEST_F(Connections, GetTheFirstResultOfAWatchAfterTheInputHasEnded) {
+  cluster.network().isolate({"b"});
+  const auto client = send("W");
+  client.close(/*still_reads=*/true);
+  cluster.advance(1s);
+  cluster.network().heal();
+  ASSERT_TRUE(cluster.advance_until([&] { return !client.is_open(); }, 30s));
+  EXPECT_EQ(client.received(), "=0");
+}
+
 TEST_F(Connections, EndAfterAResetAlthoughTheyArePausedForGood) {
   const auto quiet = send("H"), unread = send("H"), present = send("H");
   cluster.advance(1s);

@@ -118,14 +118,29 @@ std::string describe_parameters(const route& row) {
   return names.empty() ? "this path has no parameters" : "valid parameters are " + names;
 }
 
+/// Refuses the preconditions that nothing would evaluate, because the client must not believe that
+/// they have held (RFC 9110, 13.1). No resource has a modification date or ranges, so the RFC
+/// demands that If-Modified-Since, If-Unmodified-Since and If-Range are ignored.
+status check_preconditions(const route& row, const http_request& request) {
+  const bool is_read = request.method == "GET";
+  if (request.headers.contains(if_match_header) && (is_read || row.role == user_role::operate))
+    return failure{errc::invalid_input, "If-Match: only a write to a service can be conditional"};
+
+  // The response to a GET has no ETag, so it matches none of the tags that a cache may send.
+  const auto unwanted = request.headers.find("If-None-Match");
+  if (unwanted != request.headers.end() && (!is_read || unwanted->second == "*"))
+    return failure{errc::invalid_input,
+                   "If-None-Match: the node cannot check this condition; let the handler check "
+                   "whether the entity exists"};
+  return done{};
+}
+
 /// Checks that `request` has no input beyond what `row` declares.
 status check_declared_input(const route& row, const http_request& request) {
   const bool has_body = !request.body.empty() && request.body != "{}";
   if (has_body && std::holds_alternative<std::monostate>(row.body))
     return failure{errc::invalid_input, "this request takes no body; " + describe_parameters(row)};
-  // An operator who sends a condition must not believe that it was checked.
-  if (row.role == user_role::operate && request.headers.contains(if_match_header))
-    return failure{errc::invalid_input, "If-Match: only a request to a service can be conditional"};
+  if (const auto known = check_preconditions(row, request); !known) return known.error();
 
   if (row.has(route::any_parameters)) return done{};
   for (const auto& [name, value] : request.query) {

@@ -137,10 +137,11 @@ response client::send(request outgoing) const {
                  " bytes; raise response_bytes_max");
   normalize_headers(received);
 
-  // A timeout (408), a rate limit (429) and a server's error may pass. The effect judges the rest,
-  // so this look must not count as its own.
+  // A timeout (408), a rate limit (429) and a server's error may pass. So may a proxy's demand for
+  // a login (407), which is no answer of the service. The effect judges the rest, so this look must
+  // not count as its own.
   const int status = received.status.value_;
-  const bool is_temporary = status == 408 || status == 429 || status >= 500;
+  const bool is_temporary = status == 407 || status == 408 || status == 429 || status >= 500;
   if (!is_temporary) return received;
   throw retry_after{requested_delay(std::move(received.headers), now_ms_),
                     entities::describe_failure(outgoing, received)};

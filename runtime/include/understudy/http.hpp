@@ -107,7 +107,7 @@ class client {
 
   /// Sends `outgoing` with the effect's id as `Idempotency-Key`, and waits for the response. The
   /// header `Understudy-Effect` makes a node's address `admin` demand a login for the request.
-  /// @returns any response whose status is not 408, 429 or 5xx.
+  /// @returns any response whose status is not 407, 408, 429 or 5xx.
   /// @throws std::runtime_error for those statuses, a network error, a timeout, a response that is
   ///   too large, and a stop request. The service may have executed the request nevertheless.
   /// @throws retry_after instead, with at most a day, if such a response has a `Retry-After`.

@@ -161,7 +161,8 @@ class curl_transfer {
     set(CURLOPT_HTTPHEADER, headers_.get());
   }
 
-  /// By default, libcurl verifies certificates and follows no redirects.
+  /// By default, libcurl verifies certificates against the system's roots, follows no redirects,
+  /// and takes its proxies from the environment (libcurl-env(3)).
   void set_limits() {
     set(CURLOPT_PROTOCOLS_STR, "http,https");
     set(CURLOPT_TIMEOUT_MS, static_cast<long>(request_.timeout.count()));
@@ -180,12 +181,6 @@ class curl_transfer {
     set(CURLOPT_WRITEDATA, this);
     set(CURLOPT_HEADERFUNCTION, &on_header);
     set(CURLOPT_HEADERDATA, this);
-
-    // Parsing the bundle of all roots is slow. From a directory, OpenSSL reads only one root.
-    const char* directory = nullptr;
-    if (curl_.easy_getinfo(easy_.get(), CURLINFO_CAPATH, &directory) == CURLE_OK &&
-        directory != nullptr)
-      set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
   }
 
   /// Opens a socket that the program's child processes do not inherit.
@@ -228,6 +223,11 @@ class curl_transfer {
     const auto code = ended != nullptr ? ended->data.result : CURLE_FAILED_INIT;
     const std::string cause = error_[0] != 0 ? error_.data() : curl_.easy_strerror(code);
     if (code == CURLE_URL_MALFORMAT) throw rejected{"invalid HTTP request: " + cause};
+    // This text quotes the whole variable, with the proxy's password. It has no code of its own.
+    if (cause.starts_with("Unsupported proxy"))
+      throw std::runtime_error{
+          "libcurl cannot use the proxy in http_proxy, https_proxy or all_proxy; check its scheme, "
+          "and percent-encode its password"};
     // Only before_sending() aborts a transfer in this way.
     if (code == CURLE_ABORTED_BY_CALLBACK)
       throw std::runtime_error{"the server closed the connection without a response"};

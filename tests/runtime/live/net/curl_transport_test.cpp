@@ -12,10 +12,13 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sched.h>
 
 #include <arpa/inet.h>
 #include <atomic>
+#include <filesystem>
 #include <future>
+#include <sys/mount.h>
 #include <thread>
 
 namespace understudy {
@@ -107,7 +110,7 @@ TEST_F(EffectHttp, SendsTheIdempotencyKeyTheHeadersAndTheBody) {
 TEST_F(EffectHttp, ThrowsOnlyForTheStatusesThatARetryMayCure) {
   for (const int status : {201, 302, 400, 404, 409})  // The client does not follow the redirect.
     EXPECT_EQ(client.get(base + std::to_string(status)).status, status);
-  for (const std::string status : {"408", "429", "500", "503"})
+  for (const std::string status : {"407", "408", "429", "500", "503"})
     EXPECT_EQ(error_of({.url = "http://ann:secret@" + host + "/" + status + "?token=secret"}),
               "GET to " + host + ": status " + status + ": GET id-1   ");
   EXPECT_THAT(error_of({.url = "http://127.0.0.1:" + std::to_string(free_ports(1)[0])}),
@@ -247,6 +250,60 @@ TEST_F(EffectHttp, RefusesACertificateOfAnUnknownAuthority) {
   }};
   EXPECT_THAT(error_of({.url = "https://" + untrusted.address}),
               HasSubstr("local issuer certificate"));
+}
+
+// Kubernetes mounts a bundle in this way, without the hashed names of single roots.
+TEST_F(EffectHttp, TrustsABundleThatIsTheOnlyFileOfTheSystem) {
+  const test::test_authority authority;
+  const auto credentials = test::value_or_throw(
+      tls_credentials::for_node(test::value_or_throw(read_tls_files(authority.issue_node("a"))),
+                                node_certificate_name("test", "a")));
+  const scripted_server trusted{[&](int socket) {
+    tls_channel channel{credentials, client_certificate::optional};
+    for (std::string bytes; !(bytes = scripted_server::receive(socket)).empty();) {
+      std::string plaintext, outgoing;
+      channel.receive(bytes, plaintext, outgoing);
+      if (!plaintext.empty())
+        channel.seal("HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n", outgoing);
+      scripted_server::send(socket, outgoing);
+    }
+  }};
+  const test::temporary_directory roots;
+  std::filesystem::copy_file(authority.ca_file(), roots / "ca-certificates.crt");
+
+  // Only this thread sees the mount.
+  std::jthread{[&] {
+    const bool is_mounted =
+        ::unshare(CLONE_NEWNS) == 0 &&
+        ::mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
+        ::mount(roots.path().c_str(), "/etc/ssl/certs", nullptr, MS_BIND, nullptr) == 0;
+    if (!is_mounted) GTEST_SKIP() << "a mount needs root";
+    EXPECT_EQ(error_of({.url = "https://" + trusted.address}), "status 204 was returned");
+  }}.join();
+}
+
+TEST_F(EffectHttp, UsesTheProxyOfTheEnvironment) {
+  const scripted_server proxy{[](int socket) {
+    const auto head = scripted_server::receive(socket);
+    scripted_server::send(socket, "HTTP/1.0 407 Log In\r\n\r\n" + head.substr(0, head.find('\r')));
+  }};
+  const test::scoped_variable plain{"http_proxy", proxy.address};
+  const test::scoped_variable secure{"https_proxy", proxy.address};
+  EXPECT_EQ(client.get(base + "200").status, 200) << "no_proxy comes first";
+
+  // A refusal of the proxy must not pass for the service's answer.
+  const test::scoped_variable exempt{"no_proxy", "other.invalid"};
+  EXPECT_THAT(error_of({.url = base + "200"}), HasSubstr("status 407: GET " + base));
+  EXPECT_THAT(error_of({.url = "https://" + host}), HasSubstr("407"));
+}
+
+TEST_F(EffectHttp, KeepsThePasswordOfAnInvalidProxySecret) {
+  const test::scoped_variable exempt{"no_proxy", "other.invalid"};
+  for (const std::string login : {"http://ann:se/cret@", "htp://ann:secret@"}) {
+    const test::scoped_variable proxy{"http_proxy", login + host};
+    EXPECT_THAT(error_of({.url = base + "200"}),
+                testing::AllOf(HasSubstr("http_proxy"), testing::Not(HasSubstr("cret"))));
+  }
 }
 
 }  // namespace

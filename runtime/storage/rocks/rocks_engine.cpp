@@ -1,6 +1,7 @@
 #include "runtime/storage/rocks/rocks_engine.hpp"
 
 #include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/rocks/quota_env.hpp"
 #include "runtime/storage/rocks/rocks_state.hpp"
 
 #include <rocksdb/cache.h>
@@ -79,6 +80,7 @@ class rocks_state_engine final : public state_engine {
 
   rocksdb::Options options() const {
     rocksdb::Options db_options;
+    db_options.env = rocks::quota_env();
 
     // Only rocks_state may start a flush, and rocks_state must never block. The limits below are
     // therefore so high that RocksDB never triggers a flush or a write stall by itself.

@@ -10,6 +10,7 @@
 //     CALL   sync (fsync, fdatasync), write (write, pwrite), read (pread),
 //            reserve (fallocate, posix_fallocate), truncate (ftruncate)
 //     FAULT  EIO, ENOSPC  fails with this error and has no effect
+//            EDQUOT       likewise
 //            torn         writes half of the bytes, then fails with EIO
 //            torn-kill    writes half of the bytes, then kills the process
 //            flip         flips one bit of a read or write, in the middle or at OFFSET
@@ -152,6 +153,7 @@ Function next(const char* name) {
 }
 
 int error_of(const hit& which) {
+  if (which.fault == "EDQUOT") return EDQUOT;
   return which.fault == "ENOSPC" ? ENOSPC : EIO;
 }
 

@@ -71,12 +71,26 @@ TEST_F(FullRocksDisk, RejectsWritesServesReadsAndRecovers) {
   writes_.expect_kept(leader());
 }
 
-// Only SST writes fail with ENOSPC. The log still has space, so clients are unaffected.
-TEST_F(FullRocksDisk, KeepsChangesInMemoryUntilSpaceIsFreed) {
+/// The parameter is the fault rule for the RocksDB files of all nodes.
+class FullRocksFiles : public FullRocksDisk, public testing::WithParamInterface<const char*> {};
+
+std::string letters_of_rule(const testing::TestParamInfo<const char*>& about) {
+  std::string name{about.param};
+  std::erase_if(name, [](char c) { return !std::isalpha(c); });
+  return name;
+}
+
+INSTANTIATE_TEST_SUITE_P(Each, FullRocksFiles,
+                         testing::Values("write ENOSPC .sst", "write EDQUOT .sst",
+                                         "sync EDQUOT .sst"),
+                         letters_of_rule);
+
+// Only SST files lack space. The log still has space, so clients are unaffected.
+TEST_P(FullRocksFiles, KeepsChangesInMemoryUntilSpaceIsFreed) {
   cluster_.start_all();
   const auto leader_node = leader();
   ASSERT_TRUE(writes_.write_until_acknowledged(leader_node, 20));
-  for (const auto& node : cluster_.nodes()) disk(node).set("write ENOSPC .sst");
+  for (const auto& node : cluster_.nodes()) disk(node).set(GetParam());
   ASSERT_TRUE(writes_.write_until_acknowledged(leader_node, 100)) << cluster_.output(leader_node);
   for (const auto& node : cluster_.nodes()) {
     EXPECT_TRUE(eventually([&] { return disk(node).hits() > 1; })) << "the flush is retried";
@@ -138,11 +152,7 @@ TEST_P(FailingRocksDisk, OnTheLeaderCausesAFailover) {
 INSTANTIATE_TEST_SUITE_P(Each, FailingRocksDisk,
                          testing::ValuesIn(soak_variants<const char*>(
                              {"write EIO .sst"}, {"sync EIO .sst", "write EIO MANIFEST"})),
-                         [](const auto& about) {
-                           std::string name{about.param};
-                           std::erase_if(name, [](char c) { return !std::isalpha(c); });
-                           return name;
-                         });
+                         letters_of_rule);
 
 }  // namespace
 }  // namespace understudy::test

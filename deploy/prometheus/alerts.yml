@@ -4,12 +4,16 @@ groups:
   - name: understudy
     rules:
       - alert: UnderstudyClusterDown
-        expr: max by (job) (up{job=~"understudy.*"}) == 0
+        expr: |
+          # A target that service discovery has lost has no `up` at all. A job without targets counts
+          # for an hour, so that a retired cluster is forgotten, and for good if it was the last one.
+          (max by (job) (last_over_time(up{job=~"understudy.*"}[1h])) unless max by (job) (up) == 1)
+            or label_replace(absent_over_time(up{job=~"understudy.*"}[1h]), "job", "understudy", "", "")
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "No node of {{ $labels.job }} responds."
-          description: "Check the machines, the processes and the network."
+          description: "Check the machines, the processes, the network and the service discovery."
 
       - alert: UnderstudyNodeDown
         expr: up{job=~"understudy.*"} == 0

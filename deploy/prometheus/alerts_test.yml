@@ -16,7 +16,34 @@ tests:
           - exp_labels: {severity: critical, job: understudy}
             exp_annotations:
               summary: "No node of understudy responds."
-              description: "Check the machines, the processes and the network."
+              description: "Check the machines, the processes, the network and the service discovery."
+
+  # Service discovery replaces the target of one cluster, and later loses the targets of both.
+  - interval: 1m
+    input_series:
+      - series: 'up{job="understudy-shop",instance="a:8101"}'
+        values: 1x4 stale
+      - series: 'up{job="understudy-chat",instance="b:8101"}'
+        values: 1x1 stale
+      - series: 'up{job="understudy-chat",instance="c:8101"}'
+        values: _ _ 1x80 stale
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudyClusterDown}
+      - eval_time: 7m
+        alertname: UnderstudyClusterDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy-shop}
+            exp_annotations:
+              summary: "No node of understudy-shop responds."
+              description: "Check the machines, the processes, the network and the service discovery."
+      - {eval_time: 70m, alertname: UnderstudyClusterDown}
+      - eval_time: 3h
+        alertname: UnderstudyClusterDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: understudy}
+            exp_annotations:
+              summary: "No node of understudy responds."
+              description: "Check the machines, the processes, the network and the service discovery."
 
   - interval: 1m
     input_series:

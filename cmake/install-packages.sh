@@ -4,6 +4,7 @@
 # The script queries dpkg first, so a machine that has all packages needs neither root nor a network.
 # Debian starts redis-server as a service on installation, but the tests start their own servers.
 # A temporary policy-rc.d therefore prevents services from starting while apt runs.
+# A new cloud machine updates itself after its start, so the script waits for the locks of apt.
 # On a system without apt, the script only lists the packages, and CMake then reports the first missing library.
 set -eu
 
@@ -50,14 +51,31 @@ finish() {
 trap finish EXIT
 trap 'exit 130' INT TERM
 
+# Runs apt-get, and repeats it while another process holds one of its locks. The option DPkg::Lock::Timeout would cover neither
+# the lock of the lists nor that of the archives. All errors have the same exit code, so only the text tells a lock apart.
+lock_wait_seconds_max=1800
+lock_poll_seconds=10
+waited=0
+apt_get() {
+  until $sudo env LC_ALL=C DEBIAN_FRONTEND=noninteractive apt-get "$@" >"$log" 2>&1; do
+    holder=$(grep -m1 '^E: Could not get lock' "$log") || exit 1
+    [ $waited -lt $lock_wait_seconds_max ] || exit 1
+    [ $waited != 0 ] || echo "waiting up to $((lock_wait_seconds_max / 60)) minutes for another use of apt: ${holder#E: }"
+    sleep $lock_poll_seconds
+    waited=$((waited + lock_poll_seconds))
+  done
+}
+
+apt_get update -q
+# The policy must not stop the services that another installation starts, so wait for the lock of dpkg first.
+apt_get check -q
 if [ ! -e "$policy" ]; then
   made=yes
   printf '#!/bin/sh\nexit 101\n' | $sudo tee "$policy" >/dev/null
   $sudo chmod 755 "$policy"
 fi
-$sudo apt-get update -q >"$log" 2>&1
 # shellcheck disable=SC2086  # one word per package
-$sudo env DEBIAN_FRONTEND=noninteractive apt-get install -yq --no-install-recommends $missing >"$log" 2>&1
+apt_get install -yq --no-install-recommends $missing
 # The tests need only promtool, and start their own nginx and unbound, as the benchmarks do with etcd. A server that this
 # script has installed for them must not start at the next boot.
 for package in $missing; do

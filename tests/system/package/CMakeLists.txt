@@ -1,5 +1,7 @@
 understudy_test_run(old_releases LABEL package
                     COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/old_releases_test.sh ${PROJECT_SOURCE_DIR})
+understudy_test_run(locked_apt LABEL package
+                    COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/locked_apt_test.sh ${PROJECT_SOURCE_DIR})
 understudy_test_run(portability LABEL package
                     COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/portability_test.sh ${PROJECT_SOURCE_DIR})
 

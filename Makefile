@@ -30,8 +30,8 @@ TEST_PACKAGES = $(RUN_PACKAGES) $(BALANCE_PACKAGES) $(CHAT_PACKAGES) $(EMBEDDED_
   libgtest-dev libgmock-dev libhiredis-dev libpq-dev bind9-dnsutils curl iproute2 openssl python3 redis-server
 LINT_PACKAGES = clang-tidy flake8 git mypy
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
-SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) $(LINT_PACKAGES) chromium chromium-driver clang clang-format doxygen iputils-ping libcap2-bin \
-  libclang-rt-dev nftables nginx postgresql python3-jsonschema strace unbound $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
+SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) $(LINT_PACKAGES) chromium chromium-driver clang clang-format doxygen haproxy iputils-ping libcap2-bin \
+  libclang-rt-dev nftables postgresql python3-jsonschema strace unbound $(shell apt-cache show promtool >/dev/null 2>&1 && echo promtool || echo prometheus)
 CLANG_PACKAGES = $(TEST_PACKAGES) clang libclang-rt-dev lld
 
 FUZZ_SECONDS ?= 600
@@ -148,7 +148,7 @@ package:
 OPTIONS =
 check-deploy: package
 	@cmake --build $(RELEASE_BUILD) -j $(JOBS) --target orders
-	@cmake/install-packages.sh bubblewrap buildah curl debootstrap e2fsprogs iproute2 nginx openssh-client openssl python3 \
+	@cmake/install-packages.sh bubblewrap buildah curl debootstrap e2fsprogs iproute2 openssh-client openssl python3 \
 	  qemu-system-x86 xfsprogs
 	@tests/system/deploy/check.py $(RELEASE_BUILD) $(BUILD)/packages $(OPTIONS)
 

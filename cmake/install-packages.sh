@@ -76,10 +76,10 @@ if [ ! -e "$policy" ]; then
 fi
 # shellcheck disable=SC2086  # one word per package
 apt_get install -yq --no-install-recommends $missing
-# The tests need only promtool, and start their own nginx and unbound, as the benchmarks do with etcd. A server that this
+# The tests need only promtool, and start their own haproxy and unbound, as the benchmarks do with etcd. A server that this
 # script has installed for them must not start at the next boot.
 for package in $missing; do
-  case $package in prometheus | etcd-server | nginx | unbound)
+  case $package in prometheus | etcd-server | haproxy | unbound)
     $sudo update-rc.d "${package%-server}" disable >"$log" 2>&1
     if command -v systemctl >/dev/null; then $sudo systemctl disable "${package%-server}" >"$log" 2>&1; fi ;;
   esac

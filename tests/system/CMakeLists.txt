@@ -49,8 +49,8 @@ if(NOT UNDERSTUDY_SANITIZE)  # A sanitizer multiplies the resident size.
   understudy_test_run(memory_limit LABEL cluster COST 200 PROCESSORS 2 SOAK COMMAND ${limits}/memory_limit_test.py $<TARGET_FILE:kv>)
   understudy_test_run(site_visitors LABEL cluster COST 20 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/site/visitors_test.py $<TARGET_FILE:site>)
   understudy_test_run(access_table LABEL cluster COST 30 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/site/access_test.py $<TARGET_FILE:site_access>)
-  understudy_test_run(site_behind_nginx LABEL cluster COST 30 PROCESSORS 2
-                      COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/site/nginx_test.py $<TARGET_FILE:site>)
+  understudy_test_run(site_behind_haproxy LABEL net COST 90 PROCESSORS 2
+                      COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/site/haproxy_test.py $<TARGET_FILE:site>)
 endif()
 if(NOT UNDERSTUDY_SANITIZE)  # The report of a sanitizer fails a test.
   understudy_test_run(poison_requests LABEL cluster COST 120 COMMAND ${limits}/poison_test.py $<TARGET_FILE:fragile>)

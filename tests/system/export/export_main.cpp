@@ -3,6 +3,9 @@
 
 #include <postgresql/libpq-fe.h>
 
+#include <cstring>
+#include <poll.h>
+
 #include "tests/system/export/export.capnp.h"
 
 namespace read_model {
@@ -19,13 +22,33 @@ struct order_table : us::effect {
     const char* upsert =
         "INSERT INTO orders VALUES ($1, $2, $3) ON CONFLICT (key) DO UPDATE "
         "SET status = $2, version = $3 WHERE orders.version < $3";
+    if (std::strlen(values[1]) < order.getStatus().size()) throw us::rejected{"a zero byte"};
 
-    PGconn* db = PQconnectdb("connect_timeout=5 tcp_user_timeout=5000");
+    PGconn* db = PQconnectdb(
+        "connect_timeout=5 tcp_user_timeout=5000 client_encoding=UTF8 "
+        "options='-c statement_timeout=5s'");
     const auto disconnect = kj::defer([db] { PQfinish(db); });
-    if (PQstatus(db) != CONNECTION_OK) throw std::runtime_error{PQerrorMessage(db)};
-    PGresult* result = PQexecParams(db, upsert, 3, nullptr, values, nullptr, nullptr, 0);
-    const auto clear = kj::defer([result] { PQclear(result); });
-    if (PQresultStatus(result) != PGRES_COMMAND_OK) throw std::runtime_error{PQerrorMessage(db)};
+    if (PQstatus(db) != CONNECTION_OK ||
+        !PQsendQueryParams(db, upsert, 3, nullptr, values, nullptr, nullptr, 0))
+      throw std::runtime_error{PQerrorMessage(db)};
+    while (PGresult* result = await_result(db)) {
+      const auto clear = kj::defer([result] { PQclear(result); });
+      // These classes of SQLSTATE blame the row: a value, a constraint, a size or a trigger.
+      if (const char* state = PQresultErrorField(result, PG_DIAG_SQLSTATE))
+        for (const char* blames_row : {"22", "23", "54", "P0"})
+          if (std::strncmp(state, blames_row, 2) == 0) throw us::rejected{PQerrorMessage(db)};
+      if (PQresultStatus(result) != PGRES_COMMAND_OK) throw std::runtime_error{PQerrorMessage(db)};
+    }
+  }
+
+  // PQexecParams() would wait for a silent database without a limit.
+  static PGresult* await_result(PGconn* db) {
+    pollfd input{PQsocket(db), POLLIN, 0};
+    while (PQisBusy(db)) {
+      if (poll(&input, 1, 10'000) == 0) throw std::runtime_error{"the database is silent"};
+      if (!PQconsumeInput(db)) throw std::runtime_error{PQerrorMessage(db)};
+    }
+    return PQgetResult(db);
   }
 };
 

@@ -1,17 +1,21 @@
 #!/usr/bin/env python3
 """Exports orders to a real PostgreSQL, while nodes are killed and the database restarts. The table must end equal to the entities.
 
+The export must also survive a database that falls silent, and a row that the database refuses for good.
+
 A trigger logs each accepted write, which shows that no row has ever gone back or skipped a change.
 
 Usage: export_test.py EXPORT_PROGRAM
 """
 
 import concurrent.futures
+import contextlib
 import glob
 import itertools
 import os
 import pathlib
 import pwd
+import signal
 import subprocess
 import sys
 import tempfile
@@ -28,6 +32,14 @@ CREATE TABLE writes (position serial, key text, status text);
 CREATE FUNCTION log_write() RETURNS trigger LANGUAGE plpgsql AS
   'BEGIN INSERT INTO writes (key, status) VALUES (NEW.key, NEW.status); RETURN NEW; END';
 CREATE TRIGGER log_write AFTER INSERT OR UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION log_write();
+ALTER TABLE orders ADD CHECK (status <> 'forbidden');
+CREATE FUNCTION check_write() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+  IF NEW.status = 'late' THEN RAISE EXCEPTION 'refused at the commit'; END IF;
+  IF NEW.status = 'stuck' AND nextval('stuck_attempts') = 1 THEN PERFORM pg_sleep(600); END IF;
+  RETURN NEW;
+END $$;
+CREATE SEQUENCE stuck_attempts;
+CREATE CONSTRAINT TRIGGER check_write AFTER INSERT OR UPDATE ON orders INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION check_write();
 """
 
 
@@ -68,6 +80,8 @@ def main(program):
             with Cluster(program, "[service.shop]\npartitions = 2") as cluster:
                 export_under_faults(cluster, database)
                 replay_parked_sends(cluster, database)
+                outlast_silence(cluster, database)
+                set_refused_rows_aside(cluster, database)
         finally:
             database.crash()
 
@@ -131,6 +145,35 @@ def replay_parked_sends(cluster, database):
     written = lambda: [status for status, in database.query("SELECT status FROM writes WHERE key = 'parked' ORDER BY position")]
     wait_for("the last change", lambda: statuses[-1] in written())
     assert written() == statuses, written()
+
+
+def set_status(cluster, order, status):
+    assert cluster.request("a", "POST", f"/api/v1/services/shop/order/{order}/SetStatus", {"status": status})[0] == 200
+
+
+def outlast_silence(cluster, database):
+    """Freezes the server process of one statement. Its kernel still answers keepalive probes, and its own timeout cannot run."""
+    set_status(cluster, "silent", "stuck")
+    sleeper = int(wait_for("the statement", lambda: database.query("SELECT pid FROM pg_stat_activity WHERE wait_event = 'PgSleep'"))[0][0])
+    os.kill(sleeper, signal.SIGSTOP)
+    try:
+        waiting = "SELECT pid FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
+        (first,), = wait_for("the next attempt, which waits for the lock of the row", lambda: database.query(waiting))
+        wait_for("the server to give up that attempt", lambda: [first] not in database.query(waiting))
+    finally:
+        os.kill(sleeper, signal.SIGCONT)
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(sleeper, signal.SIGTERM)
+    wait_for("the row", lambda: database.query("SELECT status FROM orders WHERE key = 'silent'") == [["stuck"]])
+
+
+def set_refused_rows_aside(cluster, database):
+    refused = ["forbidden", "late", "cut\0short"]
+    for status in [*refused, "fine"]:
+        set_status(cluster, "refused", status)
+    written = wait_for("the last change", lambda: database.query("SELECT status FROM writes WHERE key = 'refused'"))
+    assert written == [["fine"]], written
+    wait_for("the dead letters", lambda: cluster.request("a", "GET", "/api/v1/dead-letters/shop")[1]["total"] == len(refused))
 
 
 if __name__ == "__main__":

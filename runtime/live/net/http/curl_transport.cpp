@@ -26,6 +26,11 @@ struct curl_connection {
   std::string origin;  ///< The URL up to its path, which includes any user name and password.
   std::unique_ptr<CURLM, CURLMcode (*)(CURLM*)> multi;
   int socket = -1;  ///< The connection that the last request has left open, if any.
+  /// Parsing the bundle of all roots costs each connection some 50 ms and 800 kB, whereas OpenSSL
+  /// reads only one root from the directory. But a root may be only in the bundle, as when
+  /// Kubernetes mounts one. The bundle is therefore used after a verification has failed without
+  /// it.
+  bool uses_bundle = false;
 };
 
 namespace {
@@ -89,15 +94,21 @@ class curl_library {
   }
 };
 
+/// The server's certificate was refused, so nothing was sent.
+struct unverified_server : std::runtime_error {
+  using runtime_error::runtime_error;
+};
+
 /// One request and its response.
 class curl_transfer {
  public:
-  curl_transfer(const curl_library& curl, const http::request& request, curl_connection& connection)
+  curl_transfer(const curl_library& curl, const http::request& request, curl_connection& connection,
+                std::chrono::milliseconds timeout)
       : curl_(curl), request_(request), connection_(connection) {
     if (!multi_ || !easy_) throw std::runtime_error{"libcurl lacks memory or file descriptors"};
     check(curl_.multi_setopt(multi_, CURLMOPT_MAXCONNECTS, 1L));
     set_request();
-    set_limits();
+    set_limits(timeout);
   }
 
   http::response run(const std::stop_token& stop) {
@@ -163,9 +174,9 @@ class curl_transfer {
 
   /// By default, libcurl verifies certificates against the system's roots, follows no redirects,
   /// and takes its proxies from the environment (libcurl-env(3)).
-  void set_limits() {
+  void set_limits(std::chrono::milliseconds timeout) {
     set(CURLOPT_PROTOCOLS_STR, "http,https");
-    set(CURLOPT_TIMEOUT_MS, static_cast<long>(request_.timeout.count()));
+    set(CURLOPT_TIMEOUT_MS, static_cast<long>(timeout.count()));
     set(CURLOPT_NOSIGNAL, 1L);
     set(CURLOPT_OPENSOCKETFUNCTION, &open_socket);
     set(CURLOPT_PREREQFUNCTION, &before_sending);
@@ -181,6 +192,7 @@ class curl_transfer {
     set(CURLOPT_WRITEDATA, this);
     set(CURLOPT_HEADERFUNCTION, &on_header);
     set(CURLOPT_HEADERDATA, this);
+    if (!connection_.uses_bundle) set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
   }
 
   /// Opens a socket that the program's child processes do not inherit.
@@ -223,6 +235,7 @@ class curl_transfer {
     const auto code = ended != nullptr ? ended->data.result : CURLE_FAILED_INIT;
     const std::string cause = error_[0] != 0 ? error_.data() : curl_.easy_strerror(code);
     if (code == CURLE_URL_MALFORMAT) throw rejected{"invalid HTTP request: " + cause};
+    if (code == CURLE_PEER_FAILED_VERIFICATION) throw unverified_server{cause};
     // This text quotes the whole variable, with the proxy's password. It has no code of its own.
     if (cause.starts_with("Unsupported proxy"))
       throw std::runtime_error{
@@ -264,6 +277,21 @@ class curl_transfer {
   owned<CURL> easy_{curl_.easy_init(), curl_.easy_cleanup};  ///< Its cleanup leaves `multi_`.
 };
 
+/// Runs `request`, and starts again with the bundle of roots if the directory does not suffice.
+http::response transfer_with_all_roots(const curl_library& curl, const http::request& request,
+                                       curl_connection& connection, const std::stop_token& stop) {
+  using std::chrono::milliseconds;
+  const auto start = std::chrono::steady_clock::now();
+  try {
+    return curl_transfer{curl, request, connection, request.timeout}.run(stop);
+  } catch (const unverified_server&) {
+    const auto spent = std::chrono::ceil<milliseconds>(std::chrono::steady_clock::now() - start);
+    if (connection.uses_bundle || spent >= request.timeout) throw;
+    connection.uses_bundle = true;
+    return curl_transfer{curl, request, connection, request.timeout - spent}.run(stop);
+  }
+}
+
 }  // namespace
 
 curl_transport::curl_transport() = default;
@@ -304,7 +332,7 @@ http::response curl_transport::exchange(const http::request& request, std::stop_
   const auto& url = request.url;
   const auto path_start = url.find_first_of("/?#", url.find("//") + 2);
   auto connection = take_connection(url.substr(0, path_start));
-  auto response = curl_transfer{curl, request, connection}.run(stop);
+  auto response = transfer_with_all_roots(curl, request, connection, stop);
 
   // Keep the connection for the next request. Beyond the budget, close the oldest one.
   const std::lock_guard keeping{mutex_};

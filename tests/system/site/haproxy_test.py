@@ -40,7 +40,7 @@ http_hosts = ["nodes.example.org"]
 [service.site]"""
 WATCH = {"Accept": "text/event-stream"}
 ADD = b'{"amount": 1}'
-LARGE_ADD = ADD.rjust(100_000)  # Exceeds the proxy's buffer.
+LARGE_ADD = ADD.rjust(40_000)  # Exceeds the proxy's buffer.
 FAILOVER_S = 5  # What the docs promise.
 PACE_S = 0.05  # Keeps a visitor below the rate that the proxy allows an address.
 new_addresses = (f"127.0.1.{number}" for number in itertools.count(1))
@@ -173,6 +173,13 @@ def open_watch(site, stack, address):
     return stack.enter_context(connection.getresponse())
 
 
+def start_large_add(site, stack, address, key):
+    """Returns a connection that has sent all but the last byte of a call, which is thus in progress at a node."""
+    connection = stack.enter_context(site.connect(address))
+    connection.request("POST", f"{COUNTER}/{key}/Add", LARGE_ADD[:-1], {"Content-Length": str(len(LARGE_ADD))})
+    return connection
+
+
 # -- What passes the proxy
 
 
@@ -197,6 +204,11 @@ def check_requests(site):
         statuses = [open_watch(site, stack, address).status for _ in range(21)]
         assert statuses == [200] * 20 + [429], statuses
     wait_for("room for a watch", lambda: site.ask(address, "GET", COUNTER + "/own", headers=WATCH) == 200)
+
+    with contextlib.ExitStack() as stack:
+        uploads = [start_large_add(site, stack, address, "k") for _ in range(9)]
+        first = wait_for("a refusal", lambda: [each for each in uploads if has_ended(each.sock)])[0]
+        assert first.getresponse().status == 429
 
     hello = subprocess.run(f"openssl s_client -connect {ADDRESSES['a']}:8111".split(), input="", capture_output=True, text=True)
     assert "Acceptable client certificate CA names" in hello.stdout, "a browser would offer any certificate"
@@ -291,10 +303,10 @@ def check_failover(site, victim, is_silent):
     site.await_all_nodes()
 
 
-def has_ended(watch):
-    """Returns True if the proxy has closed the connection, even if unread events remain."""
+def has_ended(stream):
+    """Returns True if the proxy has closed the connection, even if unread bytes remain."""
     poller = select.poll()
-    poller.register(watch, select.POLLRDHUP)
+    poller.register(stream, select.POLLRDHUP)
     return bool(poller.poll(0))
 
 
@@ -311,9 +323,7 @@ def check_stopping_node(site):
     """Each node has a call in progress while the proxy gives up node a."""
     address = next(new_addresses)
     with contextlib.ExitStack() as stack:
-        calls = [stack.enter_context(site.connect(address)) for _ in "abc"]
-        for each in calls:
-            each.request("POST", COUNTER + "/own/Add", LARGE_ADD[:-1], {"Content-Length": str(len(LARGE_ADD))})
+        calls = [start_large_add(site, stack, address, "own") for _ in "abc"]
         assert [site.ask(address, "GET", "/") for _ in "abc"] == [200] * 3
         site.processes["a"].terminate()
         wait_for("the proxy to notice the stop", lambda: not site.is_in_use("a"))

@@ -44,7 +44,7 @@ std::string describe_former_path(const toml_reader& from, const std::string& key
           absolute_text(former), key);
 
   // A release may point the link at another directory, in which the node would then start empty.
-  if (key == "data" && absolute_text(resolve_path(beside_link)) != absolute_text(current))
+  if (key == "data" && fs::path{path}.is_relative() && is_link_to_other_directory(*location.file))
     return fmt::format(
         "{}:{}: {}: this file is a link into another directory, and {} has no data; write the "
         "absolute path of the node's data directory",

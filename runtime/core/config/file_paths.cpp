@@ -43,6 +43,14 @@ std::string path_from_file(const std::string& file, const std::string& path) {
   return (directory_of_file(resolve_path(file)) / path).string();
 }
 
+bool is_link_to_other_directory(const std::string& file) {
+  std::error_code ignored;
+  if (is_descriptor(file)) return false;
+  const auto link = std::filesystem::absolute(resolve_path(file), ignored);
+  return std::filesystem::is_symlink(link, ignored) &&
+         !std::filesystem::equivalent(directory_of_file(link), link.parent_path(), ignored);
+}
+
 bool is_beside_file(const std::string& file, const std::string& path) {
   if (is_descriptor(file)) return true;
   const auto real = [](const std::string& place) {

@@ -12,6 +12,9 @@ namespace understudy {
 /// pipe, uses the working directory.
 std::string path_from_file(const std::string& file, const std::string& path);
 
+/// Returns true if `file` is a link whose relative paths do not start at its own directory.
+bool is_link_to_other_directory(const std::string& file);
+
 /// Returns true if `path` lies below the directory of `file`, or if `file` has no directory.
 bool is_beside_file(const std::string& file, const std::string& path);
 

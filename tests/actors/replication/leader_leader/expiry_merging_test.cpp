@@ -258,11 +258,11 @@ TEST_F(ExpiryMerging, SweepErasesNewKeysWhileAPeerDoesNotHearTheNode) {
 TEST_F(ExpiryMerging, OnlyTheOverwrittenValueIsListedAsLost) {
   partition();
   ASSERT_EQ(run("a", {"SET", "s", "older"}), "OK");
+  ASSERT_EQ(run("a", {"EXPIRE", "s", "900"}), "1");
   cluster_.advance(1s);
   ASSERT_EQ(run("b", {"SET", "s", "first"}), "OK");
   ASSERT_EQ(run("b", {"EXPIRE", "s", "900"}), "1");
   ASSERT_EQ(run("b", {"SET", "s", "second"}), "OK");
-  ASSERT_EQ(run("a", {"EXPIRE", "s", "900"}), "1");
   expect_after_heal({"GET", "s"}, "second");
   EXPECT_EQ(lost_writes_at("a"), 1u);
   EXPECT_EQ(lost_writes_at("b"), 0u);

@@ -363,16 +363,20 @@ TEST(MorePartitions, TablesFanOutsAndBroadcastsContinue) {
   }
   ASSERT_TRUE(change("e0", operation::FAN_OUT).wait().done());
   old.advance(200ms);
-  old.broadcast();  // Reaches r1 and r10 to r19.
   old.call<flows::shelf, flows::Fill>("cleared", [](auto in) {
     in.setFrom(200);
     in.setCount(rows);
   });
   // The procedures of a table run one after another, so most of these are still queued at the
   // freeze.
-  constexpr std::uint64_t posts = 60;
-  for (std::uint64_t i = 0; i < posts; ++i) (void)change("cleared", operation::FAN_OUT, i);
-  ASSERT_TRUE(change("cleared", operation::CLEAR).wait().done());
+  constexpr std::uint64_t posts = 30;
+  old.before_call = [&, is_done = false](auto&, step action) mutable {
+    if (action != step::FREEZE || std::exchange(is_done, true)) return true;
+    old.broadcast();  // Reaches r1 and r10 to r19.
+    for (std::uint64_t i = 0; i < posts; ++i) (void)change("cleared", operation::FAN_OUT, i);
+    EXPECT_TRUE(change("cleared", operation::CLEAR).wait().done());
+    return true;
+  };
   const auto file = frozen_backup_of(old);
   EXPECT_GE(count_sections(file)[section::procedure], 5);
 

@@ -50,7 +50,7 @@ ln -s "$build/bin" "$build/tests" build/
 # A node keeps its data beside its configuration file, so the files must be copies.
 tar -C "$source" --exclude=data -cf - apps | tar -xf -
 # The tutorial works in a copy of the starter project, which the package test has built.
-[ "$page" != docs/start/first-service.md ] || { ln -s "$build/package/shop/build/shop" build/ && ln -s apps/samples/starter/shop.toml .; }
+[ "$page" != docs/start/first-service.md ] || { ln -s "$build/package/shop/build/shop" build/ && cp apps/samples/starter/shop.toml .; }
 # The rotation of the authority in the security reference continues the example of the guide.
 sequel=
 [ "$page" != docs/operate/security.md ] || sequel=$source/docs/reference/security.md

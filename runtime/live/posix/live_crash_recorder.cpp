@@ -17,7 +17,7 @@ namespace understudy {
 namespace {
 
 /// The time from a crash to the end of the process, even if the disk or the log is blocked.
-constexpr int crash_seconds_max = 10;
+constexpr int crash_seconds_max = print_seconds_max + 2;
 
 struct fatal_signal {
   int number;
@@ -85,7 +85,7 @@ class crash_deadline {
   std::atomic<phase> phase_{phase::missing};
   timer_t timer_ = {};
 };
-constinit crash_deadline end_of_crash;
+auto& end_of_crash = *new crash_deadline;
 
 /// Records the running handler of this thread as the cause of the crash, and returns its label.
 /// Returns null if the thread runs no code of the application. Async-signal-safe.

@@ -34,9 +34,6 @@ constexpr unsigned stack_frames_max = 48;
 /// The names of templates can fill pages.
 constexpr std::size_t function_name_bytes_max = 300;
 
-/// The time for one frame. The standard error stream may be blocked, and the printer may wait for a
-/// lock that the crashed code holds.
-constexpr unsigned frame_seconds_max = 5;
 /// What the printer may allocate even in a full node. It is enough for the names of the functions.
 constexpr std::uint64_t symbol_table_bytes = 8u << 20;
 
@@ -145,7 +142,6 @@ class stack_printer {
       static_cast<stack_printer*>(self)->print_line(at, function, file, line);
       return 0;
     };
-    ::alarm(frame_seconds_max);
     const auto count_before = count_;
     if (state_ != nullptr) backtrace_pcinfo(state_, address, on_function, ignore_error, this);
     if (count_ == count_before) print_line(address, nullptr, nullptr, 0);
@@ -230,7 +226,7 @@ void limit_allocations(std::uint64_t limit) {
 
   std::signal(SIGALRM, SIG_DFL);
   unblock_signal(SIGALRM);
-  ::alarm(frame_seconds_max);
+  ::alarm(print_seconds_max);
 
   const stack_addresses stack{report.interrupted};
   print_summary(report, stack);

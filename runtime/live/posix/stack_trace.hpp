@@ -7,6 +7,10 @@
 
 namespace understudy {
 
+/// The time for print_crash(), which takes about a second on an idle machine. The standard error
+/// stream may be blocked, and the printer may wait for a lock that the crashed code holds.
+inline constexpr int print_seconds_max = 8;
+
 struct crash_report {
   const char* handler;  ///< The label of the running handler, or null.
   const char* signal;
@@ -19,7 +23,7 @@ struct crash_report {
 /// as far as the program has debug information and the memory suffices to read it.
 ///
 /// The names take locks and memory, so their printer may crash or hang in a damaged process. A line
-/// with the bare offsets therefore comes first. Gives up after a few seconds without progress.
+/// with the bare offsets therefore comes first.
 void print_crash(const crash_report& report);
 
 /// Returns a hash of the build id of the executable, and of the shared library that contains the

@@ -78,7 +78,7 @@ TEST_F(Loop, SurvivesMoreActorsWithADueTimerThanItsPipeHolds) {
       post_after(due - std::chrono::steady_clock::now(), timers, each, task{set_next_timer});
     }
     // Blocks the loop until all timers are due.
-    std::this_thread::sleep_until(due + milliseconds{100});
+    while (std::chrono::steady_clock::now() < due + milliseconds{100}) std::this_thread::yield();
   };
   post(actors.front(), task{set_timers});
   rung.wait();

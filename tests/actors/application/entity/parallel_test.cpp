@@ -234,7 +234,7 @@ TEST_F(ParallelHandlers, BlameAStallOnlyOnTheMessageThatHangs) {
   cluster_.allow_failure("has not returned");
   warm_up();
   pay_all([](unsigned key) { return key == 22 ? receiver_hangs : none; });
-  cluster_.advance(2min);  // The second attempt follows the pause.
+  cluster_.advance(4min);  // The second attempt follows the pause, and parks the key again.
   std::uint64_t starts = 0;
   for (const auto& name : cluster_.nodes()) starts += cluster_.node(name).start_count();
   EXPECT_EQ(starts, 3u + 2);

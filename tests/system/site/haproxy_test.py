@@ -240,16 +240,22 @@ def watches(site, stack, address):
 def slow_calls_and_a_dead_leader(site, stack, address):
     has_ended = threading.Event()
 
-    def call(number):
-        while not has_ended.is_set():
-            if site.ask(address, "POST", f"{COUNTER}/slow{number}/Add", b'{"amount": 1, "delayMillis": 5}') != 200:
-                has_ended.wait(1)  # Leaves the processor of a small machine to the nodes.
+    # A thread for each call would take the processors of a small machine from the proxy and the nodes.
+    def call(connections):
+        while not has_ended.wait(PACE_S):
+            for number, each in enumerate(connections):
+                with contextlib.suppress(OSError):
+                    each.request("POST", f"{COUNTER}/slow{number}/Add", b'{"amount": 1, "delayMillis": 5}')
+            for each in connections:
+                try:
+                    each.getresponse().read()
+                except (OSError, http.client.HTTPException):
+                    each.close()
 
     leader = site.leader()
-    for number in range(300):
-        caller = threading.Thread(target=call, args=(number,))
-        caller.start()
-        stack.callback(caller.join)
+    caller = threading.Thread(target=call, args=([stack.enter_context(site.connect(address)) for _ in range(300)],))
+    caller.start()
+    stack.callback(caller.join)
     stack.callback(has_ended.set)
     site.kill(leader)
     stack.callback(site.start_node, leader)

@@ -79,7 +79,8 @@ understudy_test_run(planted_secret LABEL cluster COST 45
                     COMMAND ${operator}/secrets_test.py $<TARGET_FILE:chat> $<TARGET_FILE:configured>)
 understudy_test_run(stricter_files LABEL cluster COST 15 COMMAND ${operator}/stricter_files_test.py $<TARGET_FILE:kv>)
 understudy_test_run(operator_options LABEL cluster COMMAND ${operator}/options_test.py $<TARGET_FILE:orders> $<TARGET_FILE:guard>)
-understudy_test_run(operator_incident LABEL net COST 90 COMMAND ${operator}/incident_test.py $<TARGET_FILE:orders> $<TARGET_FILE:guard>)
+understudy_test_run(operator_incident LABEL net COST 90 COMMAND ${operator}/incident_test.py $<TARGET_FILE:orders> $<TARGET_FILE:guard>
+                    $<TARGET_FILE:kv>)
 understudy_test_run(operator_overload LABEL unit COMMAND ${operator}/overload_test.py $<TARGET_FILE:orders>)
 understudy_test_run(http_threads LABEL cluster COST 20 COMMAND ${operator}/http_threads_test.py $<TARGET_FILE:orders>)
 understudy_test_run(operator_rules LABEL cluster COMMAND ${operator}/rules_test.py $<TARGET_FILE:orders>)

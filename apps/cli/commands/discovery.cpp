@@ -240,6 +240,11 @@ discovered_cluster find_majority(const seed_response& chosen, survey known,
     found = describe_cluster(*best, known, config, schema);
   }
   known.sort(found.config.nodes);
+
+  const auto& nodes = found.config.nodes;
+  if (nodes.empty() || known.standing_of(nodes.front()) != standing::with_majority) return found;
+  for (const auto& each : nodes)
+    if (known.standing_of(each) == standing::without_majority) found.minority.push_back(each.name);
   return found;
 }
 

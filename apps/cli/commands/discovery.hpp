@@ -20,6 +20,8 @@ struct discovered_cluster {
   /// The nodes of the file that have responded, but are not members: they belong to another
   /// cluster or to a copy of this one, or they have no data and are not in `view`.
   std::vector<node_config> outsiders = {};
+  /// The names of the nodes that have responded, but are cut off from a majority that exists.
+  std::vector<std::string> minority = {};
 };
 
 /// Asks all nodes of `config` for their views in parallel, which blocks for at most 2 s. If none

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs every command while the first node of the file is dead, paused, or cut off from its peers.
 
-Usage: incident_test.py ORDERS GUARD [TEST...]
+Usage: incident_test.py ORDERS GUARD KV [TEST...]
 """
 
 import concurrent.futures
@@ -16,7 +16,7 @@ import unittest
 sys.dont_write_bytecode = True
 from harness import PATIENCE_S, Cluster, SecureCluster, actions_of
 
-ORDERS, GUARD = (os.path.abspath(sys.argv.pop(1)) for _ in range(2))
+ORDERS, GUARD, KV = (os.path.abspath(sys.argv.pop(1)) for _ in range(3))
 FAULTS = ("dead", "paused", "cut off")
 # Node a talks to its peers from this address, and to the operator from 127.0.0.1.
 HOST_OF_A = "127.0.0.2"
@@ -43,11 +43,12 @@ SCRIPTS = [
     [("entities fail order none --reason test", 1, "none"), ("entities cancel none", 2, "no broadcast")],
     [("pending list", 0, ""), ("pending park order --all-types --key other", 0, "parked"),
      ("pending unpark order --all-types --key other", 0, ""), ("pending retry partners", 0, "")],
-    [("backup --to saved", 0, "saved to"), ("lead --node c", 0, "c leads")],
+    [("backup --to saved", 0, "saved to")],
 ]
 # These run last, because they need the records of the others, or change the cluster.
-LAST_SCRIPT = [("restore --from saved", 1, "no record was changed"), ("nodes drain a --no-wait", 0, "a is draining"),
-               ("nodes undrain a", 0, "a is active"), ("nodes remove a --no-wait", 0, "a is leaving")]
+LAST_SCRIPT = [("restore --from saved", 1, "no record was changed"), ("lead --node c", 0, "c leads"),
+               ("nodes drain a --no-wait", 0, "a is draining"), ("nodes undrain a", 0, "a is active"),
+               ("nodes remove a --no-wait", 0, "a is leaving")]
 
 
 def enter_private_network():
@@ -55,7 +56,7 @@ def enter_private_network():
         if not shutil.which("nft") or subprocess.call(["unshare", "--net", "true"]) != 0:
             print("skipped: needs root and nftables")
             sys.exit(77)
-        os.execvpe("unshare", ["unshare", "--net", sys.executable, sys.argv[0], ORDERS, GUARD, *sys.argv[1:]],
+        os.execvpe("unshare", ["unshare", "--net", sys.executable, sys.argv[0], ORDERS, GUARD, KV, *sys.argv[1:]],
                    {**os.environ, "UNDERSTUDY_UNSHARED": "1"})
     subprocess.check_call("ip link set lo up".split())
 
@@ -121,14 +122,26 @@ class Incident(unittest.TestCase):
         self.assertNotIn("command recover", cluster.command("nodes", "list", *seed))
         self.assertIn("stock", cluster.command("call", "product", "tea", *seed))
 
+    def test_a_backup_needs_no_write_that_only_the_minority_has(self):
+        settings = 'profile = "lan"\n[service.kv]\nreplication = "leader-leader"\nacknowledge = "quorum"'
+        with Cluster(KV, settings, redis=True) as cluster:
+            give_a_its_own_host(cluster)
+            cluster.start("abc")
+            cluster.wait_until_ready()
+            with fault_of_a(cluster, "cut off"):
+                for node in "ab":
+                    subprocess.run(["redis-cli", "-p", str(cluster.redis_ports[node]), "SET", node, "1"], capture_output=True)
+                cluster.wait_until("node a to notice", lambda: "no majority" in cluster.get("a", "/api/v1/nodes"))
+                self.assertIn("1 record", cluster.run("backup", "--config", cluster.config, "--to", "saved", check=True))
+
     def test_guard_hands_over_between_the_other_nodes(self):
         for fault in FAULTS:
             with self.subTest(fault), GuardCluster() as cluster:
                 cluster.start("abc")
                 cluster.wait_until("an active node", cluster.has_one_active_node)
                 with fault_of_a(cluster, fault):
-                    cluster.wait_until("a standby", lambda: "ready to take over" in cluster.rows_of("bc")
-                                       and "took over" in cluster.rows_of("bc"))
+                    cluster.wait_until("a standby", lambda: "because a is unreachable" in (rows := cluster.rows_of("bc"))
+                                       and "took over" in rows)
                     self.assertEqual(cluster.command("status", "--json").returncode, 0)
                     self.assertRegex(cluster.command("handover").stdout, "[bc] took over from [bc]")
                     for words in ("on --node b", "off --node b"):

@@ -245,7 +245,29 @@ int unfreeze(const cluster_config& config) {
   return exit_ok;
 }
 
-int run_backup_command(const cluster_config& config, const backup_command_options& options) {
+/// Takes a backup, if possible without the nodes of the `minority`. With several writers, such a
+/// node may have writes that no quorum has acknowledged, and that the others cannot get.
+result<backup::backup_report> take_backup_from_majority(const backup::transport& all,
+                                                        const std::vector<std::string>& minority,
+                                                        const backup::backup_options& options,
+                                                        backup_target& target) {
+  bool has_written = false;
+  const auto write = [&](std::string_view bytes) {
+    has_written = true;
+    return target.append(bytes);
+  };
+  if (!minority.empty() && !options.freezes && !options.best_effort) {
+    auto majority = all;
+    for (const auto& each : minority) std::erase(majority.nodes, each);
+    auto report = backup::take_backup(majority, options, write);
+    if (report || has_written) return report;
+  }
+  // The minority may have the only replica of a partition.
+  return backup::take_backup(all, options, write);
+}
+
+int run_backup_command(const discovered_cluster& found, const backup_command_options& options) {
+  const auto& config = found.config;
   if (options.unfreeze) return unfreeze(config);
   if (!options.node.empty() && admin_nodes(config, options.node).empty())
     return usage_error("--node: there is no node " + options.node + " with an admin address");
@@ -254,15 +276,15 @@ int run_backup_command(const cluster_config& config, const backup_command_option
   catch_interruptions();
   progress_display progress;
   const auto now = std::chrono::system_clock::now().time_since_epoch();
-  const auto report = backup::take_backup(
-      admin_transport(config, options.node),
+  const auto report = take_backup_from_majority(
+      admin_transport(config, options.node), found.minority,
       {.backup_id = random_attempt_id(),
        .cluster = config.name,
        .now_ms = now / std::chrono::milliseconds{1},
        .best_effort = options.best_effort,
        .freezes = options.freeze,
        .on_progress = [&](auto& size) { progress.show("copying: " + describe_size(size)); }},
-      [&](std::string_view bytes) { return target.append(bytes); });
+      target);
   progress.clear();
   if (!report) return report_failure("no backup was written: " + report.error().text);
   if (const auto saved = target.commit(); !saved)
@@ -415,9 +437,8 @@ class backup_command final : public cli_command {
   }
 
   int run() override {
-    return target_.with_cluster([this](const discovered_cluster& found) {
-      return run_backup_command(found.config, options_);
-    });
+    return target_.with_cluster(
+        [this](const discovered_cluster& found) { return run_backup_command(found, options_); });
   }
 
  private:

@@ -167,8 +167,8 @@ class call_command final : public cli_command {
 
   int run() override {
     return target_.with_file([this](const cluster_config& file) {
-      // A single request needs only one of the file's nodes, and must not wait for the others.
-      const bool is_node_in_file = options_.node.empty() || file.find_node(options_.node);
+      // A request for one of the file's nodes must not wait for the others.
+      const bool is_node_in_file = !options_.node.empty() && file.find_node(options_.node);
       if (!target_.has_admin_address() && is_node_in_file)
         return call_service(context().application, file, options_, words_);
       return target_.with_cluster_of(file, [this](const discovered_cluster& found) {

@@ -28,6 +28,8 @@ struct person : understudy::entity<merges::Person> {
   }
 };
 
+struct payer : person {};
+
 void ship(capnp::DynamicStruct::Builder parcel, std::int64_t debt) {
   parcel.set("status", "shipped");
   parcel.set("debt", debt);
@@ -67,7 +69,7 @@ int main(int argc, char** argv) {
   understudy::app application{.name = "shop", .services = {shop}, .version = release};
   if (release == "billing") {
     understudy::service billing{"billing"};
-    billing.add<person>("payer");
+    billing.add<payer>("payer");
     application.services.push_back(billing);
   }
   return understudy::main(argc, argv, application);

@@ -218,8 +218,8 @@ def check_requests(site):
 
 
 def hold(site, stack, address, start):
-    for _ in range(800):
-        with contextlib.suppress(OSError):  # The proxy refuses most of the connections.
+    for _ in range(200):
+        with contextlib.suppress(OSError):  # The proxy refuses the connections beyond its limit.
             connection = stack.enter_context(site.connect(address))
             connection.connect()
             connection.sock.sendall(start.encode())

@@ -204,7 +204,7 @@ TYPED_TEST(CostOfSends, InABurstIsFewRefusalsAndNoAttempt) {
   EXPECT_LT(this->seen.starts["sound"], 2500U);
 }
 
-using SendsToAnAbsentNode = CostOfSends<guild>;
+struct SendsToAnAbsentNode : CostOfSends<guild> {};
 
 TEST_F(SendsToAnAbsentNode, WaitQuietlyWithoutUsingAnAttempt) {
   cluster.node("c").crash();

@@ -237,25 +237,34 @@ def watches(site, stack, address):
     hold(site, stack, address, f"GET {COUNTER}/k HTTP/1.1\r\nHost: site\r\nAccept: text/event-stream\r\n\r\n")
 
 
+@contextlib.contextmanager
+def closing_on_error(connection):
+    """Lets the next request of a failed connection connect again."""
+    try:
+        yield
+    except (OSError, http.client.HTTPException):
+        connection.close()
+
+
 def slow_calls_and_a_dead_leader(site, stack, address):
     has_ended = threading.Event()
 
     # A thread for each call would take the processors of a small machine from the proxy and the nodes.
     def call(connections):
         while not has_ended.wait(PACE_S):
+            sent = []
             for number, each in enumerate(connections):
-                with contextlib.suppress(OSError):
+                with closing_on_error(each):
                     each.request("POST", f"{COUNTER}/slow{number}/Add", b'{"amount": 1, "delayMillis": 5}')
-            for each in connections:
-                try:
+                    sent.append(each)
+            for each in sent:
+                with closing_on_error(each):
                     each.getresponse().read()
-                except (OSError, http.client.HTTPException):
-                    each.close()
 
     leader = site.leader()
-    caller = threading.Thread(target=call, args=([stack.enter_context(site.connect(address)) for _ in range(300)],))
-    caller.start()
-    stack.callback(caller.join)
+    connections = [stack.enter_context(site.connect(address)) for _ in range(300)]
+    calling = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1)).submit(call, connections)
+    stack.callback(calling.result)
     stack.callback(has_ended.set)
     site.kill(leader)
     stack.callback(site.start_node, leader)

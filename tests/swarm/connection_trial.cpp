@@ -61,11 +61,13 @@ struct line_echo : connection {
       default: write(text);
     }
   }
-  void reply_after_watch(const std::string& text) {
+  void reply_after_watch(const std::string& text) try {
     watches[text] = watch(ref<tally>{"quitters"}, [this, text](const update<Tally>&) {
       write(text);
       watches.at(text).cancel();
     });
+  } catch (const std::invalid_argument&) {
+    write(text);  // This scenario has no service with entities.
   }
 
   actor_ledger& ledger;

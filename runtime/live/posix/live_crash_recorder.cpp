@@ -65,10 +65,8 @@ class crash_deadline {
     auto expected = phase::created;
     if (!phase_.compare_exchange_strong(expected, phase::started)) return;
     unblock_fatal_signals();  // The caller may be handling a SIGABRT, and be the only thread.
-    set(crash_seconds_max);
-  }
-  void cancel() {
-    if (phase_ == phase::started) set(0);
+    const itimerspec once{.it_interval = {}, .it_value = {crash_seconds_max, 0}};
+    ::timer_settime(timer_, 0, &once, nullptr);
   }
   bool has_sent(const siginfo_t& signal) const {
     return signal.si_code == SI_TIMER && signal.si_value.sival_ptr == this;
@@ -76,11 +74,6 @@ class crash_deadline {
 
  private:
   enum class phase { missing, created, started };
-
-  void set(int seconds) {
-    const itimerspec once{.it_interval = {}, .it_value = {seconds, 0}};
-    ::timer_settime(timer_, 0, &once, nullptr);
-  }
 
   std::atomic<phase> phase_{phase::missing};
   timer_t timer_ = {};
@@ -125,7 +118,6 @@ void pass_on(const struct fatal_signal& received, bool is_hardware_fault) {
   const bool repeats = is_hardware_fault && received.number != SIGTRAP;
   const auto previous = received.previous.sa_handler;
   if (previous != SIG_DFL && previous != SIG_IGN) {
-    end_of_crash.cancel();  // The report of a sanitizer may take long.
     ::sigaction(received.number, &received.previous, nullptr);
   } else if (::getpid() == 1 && !repeats) {
     // Process 1 of a container ignores the signals that it raises, unless they have a handler.

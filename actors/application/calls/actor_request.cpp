@@ -182,8 +182,8 @@ void actor_request::pass_on(const call_outcome& failed) {
   else if (failed.kind != outcome_kind::rejected)
     own = {outcome_kind::unknown,
            is_handler_bug(failed.reason) ? failed.reason : message::Reason::NONE, failed.text};
-  else if (is_send() && failed.reason == message::Reason::OVERLOADED)
-    own.reason = failed.reason;  // The send waits for room, such as for its job.
+  else if (is_send() && has_refused_job_ && failed.reason == message::Reason::OVERLOADED)
+    own.reason = failed.reason;  // All sends wait for that. A callee's overload concerns only one.
   else if (http_status_of(failed.kind, failed.reason) >= service_unavailable)
     own.reason = message::Reason::UNAVAILABLE;
   else if (failed.reason == message::Reason::PARKED)  // That would say that no handler has run.

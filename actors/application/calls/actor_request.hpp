@@ -78,6 +78,8 @@ class actor_request final : public detail::running_request {
   /// Returns true if the request is an attempt of an entity's send.
   bool is_send() const { return origin_ && !origin_->send_id.empty(); }
   time_point arrived_at() const { return arrived_at_; }
+  /// Records that the actor has had no room or no time for a job of this request.
+  void on_job_refused() { has_refused_job_ = true; }
   /// See execute_request::instance.
   std::uint64_t instance() const { return instance_; }
   /// Returns the proxy that has delivered the request, which must be open.
@@ -140,6 +142,7 @@ class actor_request final : public detail::running_request {
   std::atomic<phase> phase_{phase::unread};
   answer_source source_ = answer_source::host;  ///< Who would answer now.
   std::atomic<bool> has_failed_calls_{false};   ///< Spares the usual request the lock.
+  bool has_refused_job_ = false;
   time_point arrived_at_;
   std::mutex failed_calls_mutex_;
   std::vector<std::shared_ptr<detail::failed_call>> failed_calls_;

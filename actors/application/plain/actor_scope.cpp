@@ -126,6 +126,7 @@ void actor_scope::run_job(kj::Function<void(std::stop_token)> work, bool observe
   if (request && request_scope::innermost->follows_timer) request = nullptr;
   const auto holder = request ? request->holder() : default_holder;
   if (!has_room_for_job(holder)) {
+    if (request) request->on_job_refused();
     host_.defer([this, on_end = std::move(on_end)]() mutable {
       on_end(overloaded("its queue of jobs is full"));
     });
@@ -163,8 +164,10 @@ void actor_scope::finish_job(std::uint64_t id, share_id holder, const job_body& 
   job_counts_.remove(holder, 1);
 
   if (ended.thrown) return finished.mapped()(rejection_of_job(ended.thrown));
-  if (ended.state == job_state::dropped)
+  if (ended.state == job_state::dropped) {
+    if (const auto request = actor_request::current()) request->on_job_refused();
     return finished.mapped()(overloaded("the job could not start in time for its caller"));
+  }
   if (ended.state == job_state::waiting)
     throw std::runtime_error{"no thread could be started for a job"};
   finished.mapped()({outcome_kind::done});

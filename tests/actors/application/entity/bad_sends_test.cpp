@@ -17,7 +17,8 @@ using namespace std::chrono_literals;
 
 /// What the actors have seen, and how they behave.
 struct workshop {
-  us::duration length{};  ///< How long a sound send takes.
+  us::duration length{};           ///< How long a sound send takes.
+  us::duration bad_length = 10ms;  ///< How long a bad send takes to throw.
   bool uses_job = false;
   bool is_fixed = false;                   ///< If true, a bad send throws no more.
   std::map<std::string, unsigned> starts;  ///< By the text of the send.
@@ -28,6 +29,18 @@ struct workshop {
 };
 workshop* shop = nullptr;
 
+struct carrier : us::effect {
+  static constexpr bool in_order = false;
+  using messages = us::list<Note>;
+  void on(Note::Reader) { throw us::retry_after{1h, "closed"}; }
+};
+
+/// Refuses each call once its outbox is full.
+struct warehouse : us::entity<Notes> {
+  using requests = us::list<Note>;
+  void on(Note::Reader note) { send(us::ref<carrier>{}, note); }
+};
+
 struct craftsman : us::actor {
   using messages = us::list<Note>;
   static constexpr unsigned queued_jobs_max = 16;
@@ -35,13 +48,14 @@ struct craftsman : us::actor {
   us::coroutine<> on(Note::Reader note) {
     const std::string text = note.getText();
     ++shop->starts[text];
+    if (text == "refused") (void)(co_await call<Note>(us::ref<warehouse>{"full"})).reply();
     const bool is_retry = shop->thrown.contains(send_id());
     if (has_open_retry_ || (is_retry && open_count_ > 0)) ++shop->crowded_retries;
     has_open_retry_ = is_retry;
     ++open_count_;
 
     if (text == "bad" && !shop->is_fixed) {
-      co_await after(10ms);
+      co_await after(shop->bad_length);
       shop->thrown.insert(send_id());
       throw std::runtime_error{"on purpose"};
     }
@@ -81,8 +95,10 @@ struct customer : us::entity<Notes> {
 us::app workshop_app() {
   us::service orders{"orders"};
   orders.add<customer<guild>>("to-guild").add<customer<master>>("to-master");
+  us::service stock{"stock"};
+  stock.add<warehouse>("warehouse").add<carrier>("carrier").outbox_limit(1);
   return {.name = "workshop",
-          .services = {orders},
+          .services = {orders, stock},
           .actors = {us::on_each_node<guild>("guild"), us::on_one_node<master>("master")}};
 }
 
@@ -172,6 +188,14 @@ TYPED_TEST(CostOfSends, ThatHaveThrownLetsThemSucceedUnderSteadyLoad) {
   EXPECT_EQ(this->seen.done["bad"], 1U);
   EXPECT_EQ(this->seen.crowded_retries, 0U);
   EXPECT_EQ(this->seen.abandoned["sound"], 0U);
+}
+
+TYPED_TEST(CostOfSends, ThatACalleeRefusesIsOnlyTheirOwnAttempt) {
+  this->order("first", "refused", 1);
+  ASSERT_TRUE(this->finishes("refused", 1, 5s));
+  this->order("later", "refused", 20);
+  EXPECT_TRUE(
+      this->cluster.advance_until([&] { return this->seen.abandoned["refused"] == 20; }, 5s));
 }
 
 TYPED_TEST(CostOfSends, ThatAreLongIsOneRunWithinTheirLimit) {

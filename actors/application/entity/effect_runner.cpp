@@ -536,8 +536,14 @@ void effect_runner::call_actor(const effect_id& id, const std::shared_ptr<attemp
 void effect_runner::on_call_ended(const effect_id& id, const std::shared_ptr<attempt>& ended,
                                   send_verdict verdict, call_outcome&& outcome) {
   if (!uses_attempt(verdict)) return wait_for_actor(id, *ended, verdict, outcome.text);
-  if (verdict != send_verdict::thrown)
-    permits_.find(effect_destination(id.second))->second.window.on_handled(relay_.now());
+  const auto now = relay_.now();
+  auto& used = permits_.find(effect_destination(id.second))->second;
+  if (verdict != send_verdict::thrown) {
+    used.window.on_handled(now);
+  } else if (active_.at(id).line == effect_line::suspects) {
+    // The instance has refused all other sends meanwhile. They get three quarters of its time.
+    used.suspects_paused_until = now + 3 * (now - ended->started_at);
+  }
   ended->conclude_call(*relay_.node().entity_host, verdict, std::move(outcome));
   on_attempt(id, ended);
 }

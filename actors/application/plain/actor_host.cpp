@@ -359,22 +359,21 @@ bool actor_host::admit_send(const std::shared_ptr<actor_request>& send) {
   if (!suspect || !suspect->is_open() || at >= suspect->deadline()) isolation_.on_suspect_ended(at);
 
   if (!send->origin()->runs_alone) return isolation_.admit_other(at);
-  if (!isolation_.admit_suspect(find_open_sends(), at)) return false;
+  if (!isolation_.admit_suspect(arrival_of_oldest_send(), at)) return false;
   suspect_ = send;
   return true;
 }
 
 /// Ignores the sends that have timed out, because a responder may keep them open for ever.
-send_isolation::open_sends actor_host::find_open_sends() const {
+std::optional<time_point> actor_host::arrival_of_oldest_send() const {
   const auto at = now();
   // The oldest request comes first.
   for (const auto& [number, each] : open_requests_) {
     const auto open = each.lock();
-    if (!open || !open->is_send() || !open->is_open() || at >= open->deadline()) continue;
-    const bool is_long = at - open->arrived_at() > node().timing.stall_timeout;
-    return is_long ? send_isolation::open_sends::long_running : send_isolation::open_sends::recent;
+    if (open && open->is_send() && open->is_open() && at < open->deadline())
+      return open->arrived_at();
   }
-  return send_isolation::open_sends::none;
+  return std::nullopt;
 }
 
 /// Has the caller's node told of this instance's end. See monitor_table.hpp.

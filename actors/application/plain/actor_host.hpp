@@ -104,7 +104,7 @@ class actor_host : public node_actor, public answering_actor {
   void admit(const std::shared_ptr<actor_request>& request);
   void handle_request(const std::shared_ptr<actor_request>& request);
   bool admit_send(const std::shared_ptr<actor_request>& send);
-  send_isolation::open_sends find_open_sends() const;
+  std::optional<time_point> arrival_of_oldest_send() const;
   void attach_monitor(actor_request& request);
   void run_part(actor_request& request, const request_body& body, const handler_info& handler,
                 reply_buffer& reply, kj::FunctionParam<bool()> part);

@@ -9,14 +9,17 @@
 /// - The others have the first turn at a new instance, or a row of suspects would end each instance
 ///   at its start.
 /// - Under steady load, a suspect would never find the instance idle. The instance therefore
-///   *drains* in the end: it takes no further sends. It does not wait for a long send.
+///   *drains* in the end: it takes no further sends. It does so only while the suspect has waited
+///   twice as long as the oldest send has run, so one long send stops the others only briefly.
 /// - If others were refused for a suspect, they then have a turn of the same length.
 ///
-/// A suspect that throws again ends the instance, and this object with it.
+/// A suspect that throws again ends the instance, and this object with it. Its relay then pauses
+/// the suspects in proportion.
 
 #include "runtime/core/time.hpp"
 
 #include <algorithm>
+#include <optional>
 
 namespace understudy::detail {
 
@@ -31,28 +34,27 @@ class send_isolation {
     duration patience;  ///< For how long a new instance does not drain. Also the longest turn.
     duration run_max;   ///< For how long a suspect that hangs keeps the others out.
   };
-  /// The sends that are open at the instance.
-  enum class open_sends {
-    none,
-    recent,
-    long_running,  ///< One of them has been open for longer than `patience`.
-  };
 
   send_isolation(const periods& lengths, time_point now)
       : lengths_(lengths),
         others_turn_until_(now + lengths.turn_min),
         drains_from_(now + lengths.patience) {}
 
-  /// Returns true if a suspect may start now. Its end must then be reported.
-  bool admit_suspect(open_sends others, time_point now) {
+  /// Returns true if a suspect may start now. Its end must then be reported. `oldest_other` is the
+  /// arrival of the oldest send that is open at the instance.
+  bool admit_suspect(std::optional<time_point> oldest_other, time_point now) {
     end_overdue_phase(now);
+    if (!wait_ || now - wait_->last_ask > lengths_.patience) wait_ = suspect_wait{now, now};
+    wait_->last_ask = now;
+
     if (phase_ == phase::alone || now < others_turn_until_) return false;
-    if (others == open_sends::none) {
+    if (!oldest_other) {
+      wait_.reset();
       reserve(phase::alone, now, lengths_.run_max);
       return true;
     }
-    if (others == open_sends::recent && now >= drains_from_)
-      reserve(phase::draining, now, lengths_.retry);
+    const bool has_waited_enough = now - wait_->since >= 2 * (now - *oldest_other);
+    if (has_waited_enough && now >= drains_from_) reserve(phase::draining, now, lengths_.retry);
     return false;
   }
 
@@ -71,6 +73,10 @@ class send_isolation {
 
  private:
   enum class phase { shared, draining, alone };
+  struct suspect_wait {
+    time_point since;
+    time_point last_ask;
+  };
 
   void reserve(phase next, time_point now, duration length) {
     if (phase_ == phase::shared) reserved_since_ = now;
@@ -97,6 +103,7 @@ class send_isolation {
   bool has_refused_others_ = false;  ///< Since `reserved_since_`.
   time_point others_turn_until_;
   time_point drains_from_;
+  std::optional<suspect_wait> wait_;
 };
 
 }  // namespace understudy::detail

@@ -190,6 +190,27 @@ TYPED_TEST(CostOfSends, ThatHaveThrownLetsThemSucceedUnderSteadyLoad) {
   EXPECT_EQ(this->seen.abandoned["sound"], 0U);
 }
 
+TYPED_TEST(CostOfSends, ThatHaveThrownLetsThemSucceedAmongLongSends) {
+  this->seen.length = 45s;
+  this->order("bad", "bad", 1);
+  ASSERT_TRUE(this->cluster.advance_until([&] { return this->seen.thrown.size() == 1; }, 5s));
+  this->seen.is_fixed = true;
+  for (int round = 0; round < 50 && this->seen.done["bad"] == 0; ++round) {
+    this->order("sound", "sound", 6, 10min);
+    this->cluster.advance(5s);
+  }
+  EXPECT_EQ(this->seen.done["bad"], 1U);
+}
+
+TYPED_TEST(CostOfSends, ThatThrowLateIsASmallShareOfTheTime) {
+  this->seen.bad_length = 20s;
+  this->order("bad", "bad", 3);
+  this->cluster.advance(1min);
+  const auto before = this->seen.starts["bad"];
+  this->cluster.advance(160s);
+  EXPECT_THAT(this->seen.starts["bad"] - before, testing::AllOf(testing::Ge(1U), testing::Le(3U)));
+}
+
 TYPED_TEST(CostOfSends, ThatACalleeRefusesIsOnlyTheirOwnAttempt) {
   this->order("first", "refused", 1);
   ASSERT_TRUE(this->finishes("refused", 1, 5s));
@@ -263,24 +284,23 @@ TEST(SendWindow, ProbesAnActorThatTakesNothing) {
 }
 
 TEST(SendIsolation, DrainsOnlyForAWaitingSuspectAndOwesTheOthersATurn) {
-  using open = us::detail::send_isolation::open_sends;
   const us::time_point start{1h};
   us::detail::send_isolation instance{{1s, 2s, 30s, 5min}, start};
-  EXPECT_FALSE(instance.admit_suspect(open::none, start));
-  EXPECT_FALSE(instance.admit_suspect(open::recent, start + 10s));
-  EXPECT_FALSE(instance.admit_suspect(open::long_running, start + 40s));
+  EXPECT_FALSE(instance.admit_suspect(std::nullopt, start));
+  EXPECT_FALSE(instance.admit_suspect(start + 9s, start + 10s));
+  EXPECT_FALSE(instance.admit_suspect(start + 9s, start + 40s));
   EXPECT_TRUE(instance.admit_other(start + 40s));
 
-  // The suspect asks once, and then runs elsewhere.
-  EXPECT_FALSE(instance.admit_suspect(open::recent, start + 50s));
+  // The suspect asks once more, and then runs elsewhere.
+  EXPECT_FALSE(instance.admit_suspect(start + 49s, start + 50s));
   EXPECT_FALSE(instance.admit_other(start + 51s));
   EXPECT_TRUE(instance.admit_other(start + 52s));
 
-  EXPECT_TRUE(instance.admit_suspect(open::none, start + 60s));
+  EXPECT_TRUE(instance.admit_suspect(std::nullopt, start + 60s));
   EXPECT_FALSE(instance.admit_other(start + 61s));
   instance.on_suspect_ended(start + 70s);
-  EXPECT_FALSE(instance.admit_suspect(open::none, start + 79s));
-  EXPECT_TRUE(instance.admit_suspect(open::none, start + 80s));
+  EXPECT_FALSE(instance.admit_suspect(std::nullopt, start + 79s));
+  EXPECT_TRUE(instance.admit_suspect(std::nullopt, start + 80s));
 }
 
 }  // namespace

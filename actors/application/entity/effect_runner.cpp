@@ -319,6 +319,16 @@ std::optional<std::pair<effect_runner::effect_id, std::int64_t>> effect_runner::
 
 // -- Telling other replicas what runs here
 
+/// Returns for how many heartbeats a report of `count` effects stands. Thousands of sends may be
+/// open for minutes, so a long report is rare. After a failure of its sender, they wait longer.
+std::int64_t effect_runner::heartbeats_per_report(std::size_t count) const {
+  constexpr std::size_t names_per_heartbeat = 16;
+  const auto& timeouts = relay_.node().timing;
+  const std::int64_t heartbeats_max = timeouts.stall_timeout / timeouts.heartbeat_timeout;
+  const auto heartbeats = static_cast<std::int64_t>(count / names_per_heartbeat);
+  return std::max<std::int64_t>(1, std::min(heartbeats, heartbeats_max));
+}
+
 void effect_runner::schedule_report() {
   if (is_idle()) return;
   report_timer_.start_unless_running(relay_, relay_.node().timing.heartbeat, [this] {
@@ -332,16 +342,20 @@ void effect_runner::schedule_report() {
 void effect_runner::report_running() {
   const auto now = relay_.now();
   std::erase_if(reports_wanted_until_, [now](const auto& each) { return each.second <= now; });
+  std::erase_if(next_report_at_, [now](const auto& each) { return each.second <= now; });
   for (auto first = active_.begin(); first != active_.end();) {
     const auto partition = first->first.first;
     const auto last = active_.lower_bound({partition + 1, ""});
     const bool is_driven = owner_.index.with(partition, [](auto& work) { return work.is_driven; });
-    if (!is_driven || reports_wanted_until_.contains(partition)) {
+    const bool is_wanted = !is_driven || reports_wanted_until_.contains(partition);
+    if (is_wanted && !next_report_at_.contains(partition)) {
       // A stalled attempt is left out, so that the other node may take its effect over.
       std::vector<capnp::Data::Reader> names;
       for (auto each = first; each != last; ++each)
         if (now < each->second.overdue_at) names.push_back(data_of(each->first.second));
       if (!names.empty()) send_report(partition, names);
+      const auto skipped = heartbeats_per_report(names.size()) - 1;
+      next_report_at_[partition] = now + skipped * relay_.node().timing.heartbeat;
     }
     first = last;
   }
@@ -368,12 +382,14 @@ void effect_runner::ask_for_reports(std::uint32_t partition) {
 void effect_runner::on_running_elsewhere(message::RunningEffects::Reader report) {
   if (report.getPartition() >= owner_.partitions) return;
   // By the end of that time, this node has noticed by itself that it no longer drives.
-  if (report.getNames().size() == 0)
-    reports_wanted_until_[report.getPartition()] =
-        relay_.now() + relay_.node().timing.request_timeout;
-  for (const auto name : report.getNames())
-    hold({report.getPartition(), std::string{text_of(name)}},
-         relay_.node().timing.heartbeat_timeout);
+  const auto& timeouts = relay_.node().timing;
+  const auto names = report.getNames();
+  if (names.size() == 0) {
+    reports_wanted_until_[report.getPartition()] = relay_.now() + timeouts.request_timeout;
+    next_report_at_.erase(report.getPartition());
+  }
+  const auto length = heartbeats_per_report(names.size()) * timeouts.heartbeat_timeout;
+  for (const auto name : names) hold({report.getPartition(), std::string{text_of(name)}}, length);
 }
 
 // -- Running an attempt

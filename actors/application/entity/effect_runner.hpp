@@ -128,6 +128,7 @@ class effect_runner {
   template <class F>
   void with_queue(std::uint32_t partition, std::string_view destination, F f) const;
   /// Sends RunningEffects after one heartbeat, and repeats that while any effect is active.
+  std::int64_t heartbeats_per_report(std::size_t count) const;
   void schedule_report();
   void report_running();
   void send_report(std::uint32_t partition, const std::vector<capnp::Data::Reader>& names);
@@ -179,6 +180,7 @@ class effect_runner {
   timer report_timer_;
   /// By partition: until when a successor wants reports, although this node still seems to drive.
   std::map<std::uint32_t, time_point> reports_wanted_until_;
+  std::map<std::uint32_t, time_point> next_report_at_;  ///< By partition.
   /// By partition: the end of the pause after a failed fetch, as in a frozen cluster.
   std::map<std::uint32_t, time_point> paused_until_;
   std::map<std::string, permit_usage, std::less<>> permits_;  ///< By destination, like `meters_`.

@@ -125,6 +125,10 @@ struct CostOfSends : testing::Test {
   bool finishes(const std::string& text, unsigned count, us::duration limit) {
     return cluster.advance_until([&] { return seen.done[text] >= count; }, limit);
   }
+  void hand_over() {
+    for (std::uint32_t partition = 0; partition < 3; ++partition)
+      cluster.request_leadership_transfer(cluster.leader(partition) == "a" ? "b" : "a", partition);
+  }
   /// Returns the bytes that the nodes send to each other in the next `length`.
   std::uint64_t traffic_of(us::duration length) {
     std::uint64_t bytes = 0;
@@ -223,9 +227,7 @@ TYPED_TEST(CostOfSends, ThatAreLongIsOneRunWithinTheirLimit) {
   this->seen.length = 6min;
   this->order("long", "long", 6, 10min);
   this->cluster.advance(1min);
-  for (std::uint32_t partition = 0; partition < 3; ++partition)
-    this->cluster.request_leadership_transfer(this->cluster.leader(partition) == "a" ? "b" : "a",
-                                              partition);
+  this->hand_over();
   EXPECT_TRUE(this->finishes("long", 6, 6min));
   EXPECT_EQ(this->seen.starts["long"], 6U);
   EXPECT_EQ(this->cluster.world().timeline().count("has exceeded stall_timeout_ms"), 0U);
@@ -238,6 +240,18 @@ TYPED_TEST(CostOfSends, ThatAreOpenIsLittleTraffic) {
   this->cluster.advance(10s);
   EXPECT_LT(this->traffic_of(10s), idle + 2'000'000);
   EXPECT_TRUE(this->finishes("sound", 2000, 15s));
+}
+
+TYPED_TEST(CostOfSends, ThatAreOpenIsLittleTrafficAfterAHandover) {
+  const auto idle = this->traffic_of(10s);
+  this->seen.length = 40s;
+  for (int i = 0; i < 4; ++i) this->order(std::to_string(i), "sound", 500, 10min);
+  this->cluster.advance(10s);
+  this->hand_over();
+  this->cluster.advance(5s);
+  EXPECT_LT(this->traffic_of(10s), idle + 4'000'000);
+  EXPECT_TRUE(this->finishes("sound", 2000, 25s));
+  EXPECT_EQ(this->seen.starts["sound"], 2000U);
 }
 
 TYPED_TEST(CostOfSends, InABurstIsFewRefusalsAndNoAttempt) {

@@ -152,13 +152,13 @@ bool names_media_type(const http_request& request, const char* header, std::stri
   // The value is a list such as "text/html, application/json;q=0.5", in any case and spacing.
   auto value = found->second;
   std::ranges::transform(value, value.begin(), lower);
-  std::erase(value, ' ');
   const auto at = value.find(type);
   if (at == value.npos) return false;
 
   // The entry refuses the type if its weight consists only of zeros, as in "q=0" and "q=0.0".
   constexpr std::string_view weight_marker = ";q=";
-  const auto entry = value.substr(at, value.find(',', at) - at);
+  auto entry = value.substr(at, value.find(',', at) - at);
+  std::erase(entry, ' ');
   const auto weight = entry.find(weight_marker);
   if (weight == entry.npos) return true;
   return entry.find_first_not_of("0.", weight + weight_marker.size()) != entry.npos;

@@ -62,10 +62,13 @@ struct line_echo : connection {
     }
   }
   void reply_after_watch(const std::string& text) try {
-    watches[text] = watch(ref<tally>{"quitters"}, [this, text](const update<Tally>&) {
+    const auto reply = [this, text](const auto&...) {
+      if (!watches.contains(text)) return;
       write(text);
-      watches.at(text).cancel();
-    });
+      watches.extract(text).mapped().cancel();
+    };
+    watches[text] = watch(ref<tally>{"quitters"}, [reply](const update<Tally>&) { reply(); });
+    after(500ms, [reply] { reply(); });  // A watch has no timeout of its own.
   } catch (const std::invalid_argument&) {
     write(text);  // This scenario has no service with entities.
   }

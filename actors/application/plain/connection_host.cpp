@@ -203,6 +203,8 @@ class connection_host final : public actor_host, private call_transport {
     if (may_have_left && !has_deadline_) {
       has_deadline_ = true;
       expire_after(call_timeout_max);
+      // A watch never times out. In an outage, clients that reconnect would fill the port.
+      scope().after(node().timing.request_timeout, task{[this] { awaits_watches_ = false; }});
     }
   }
 
@@ -211,8 +213,9 @@ class connection_host final : public actor_host, private call_transport {
   bool must_close() {
     if (client_.is_closing_ || socket_->is_closed() || has_expired_) return true;
     // A paused actor may still hold commands of its client, and the first result of a watch may be
-    // the reply to one. Neither has a timeout, so a shutdown does not wait for them.
-    const bool may_have_work = client_.is_paused_ || unsettled_watches_.use_count() > 1;
+    // the reply to one. A shutdown waits for neither.
+    const bool lacks_watch_result = awaits_watches_ && unsettled_watches_.use_count() > 1;
+    const bool may_have_work = client_.is_paused_ || lacks_watch_result;
     const bool awaits_results = !calls_.empty() || scope().job_count() > 0;
     const bool is_idle = !awaits_results && (!may_have_work || is_stopping());
     return phase_ == phase::draining && is_idle;
@@ -463,6 +466,7 @@ class connection_host final : public actor_host, private call_transport {
   std::size_t tolerated_backlog_ = 0;  ///< The unsent bytes that do not hold back the input.
   bool has_backlog_timer_ = false;
   bool has_probe_timer_ = false;
+  bool awaits_watches_ = true;  ///< False once the client has been gone for the time of a call.
   timer wake_timer_;
   bool is_suspected_ = false;  ///< True while this client seems to block another node.
   bool has_deadline_ = false;  ///< True once the client's departure has started a timer.

@@ -48,7 +48,11 @@ class request_gate final : public call_transport {
   }
   void start_watch(std::shared_ptr<watch_state> watch) override {
     next_.start_watch(watch);
-    watch->on_settled = await("watch", watch->read.to);
+    watch->on_settled = [of_next = std::move(watch->on_settled),
+                         own = await("watch", watch->read.to)] {
+      if (of_next) of_next();
+      own();
+    };
   }
   monitor_token start_monitor(monitor_request request) override {
     return next_.start_monitor(std::move(request));

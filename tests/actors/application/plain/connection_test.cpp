@@ -209,6 +209,13 @@ TEST_F(Connections, GetTheFirstResultOfAWatchAfterTheInputHasEnded) {
   EXPECT_EQ(client.received(), "=0");
 }
 
+TEST_F(Connections, WaitForAWatchOnlyAsLongAsForACall) {
+  cluster.network().isolate({"b"});
+  const auto client = send("W");
+  client.close(/*still_reads=*/true);
+  EXPECT_TRUE(cluster.advance_until([&] { return !client.is_open(); }, 30s));
+}
+
 TEST_F(Connections, EndAfterAResetAlthoughTheyArePausedForGood) {
   const auto quiet = send("H"), unread = send("H"), present = send("H");
   cluster.advance(1s);

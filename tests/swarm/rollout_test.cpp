@@ -292,15 +292,15 @@ TEST_F(LateDatabase, ThatIsUpJustInTimeForTheFallbackIsNoDifferent) {
   expect_return_to(9s);
 }
 
-TEST_F(Rollout, RetriesBadSettingsEverMoreRarelyAndNeverThoseThatCrash) {
+TEST_F(Rollout, RetriesBadSettingsOnceAndNeverThoseThatCrash) {
   for (const int retention : {retention_that_fails_an_actor, retention_that_crashes}) {
     apply_by_command(retention);
     node("a").restart();
     run_for(15s);
     const auto before = node("a").start_count();
-    // The pauses are 30 s, 90 s and 210 s, and each retry takes two starts.
+    // The retry takes two starts.
     run_for(200s);
-    EXPECT_EQ(node("a").start_count() - before, retention == retention_that_crashes ? 0u : 4u);
+    EXPECT_EQ(node("a").start_count() - before, retention == retention_that_crashes ? 0u : 2u);
     EXPECT_EQ(settings_of_node("a").plan().source, settings_source::last_good);
     apply_by_command(9);
     restart("a");

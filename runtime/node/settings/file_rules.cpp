@@ -35,7 +35,9 @@ file_action next_file_action(const file_facts& file, const running_facts& node) 
 }
 
 std::optional<unsigned> rounds_before_retry(const fallback_facts& fallback) {
-  if (!fallback.was_abandoned && !fallback.has_failed_too) return std::nullopt;
+  // The guess was right if the settings have failed twice, and the other source works at once.
+  const bool is_confirmed = fallback.earlier_fallbacks > 0 && !fallback.has_failed_too;
+  if (!fallback.was_abandoned || is_confirmed) return std::nullopt;
   // With three nodes, the longest pause is about eight hours.
   constexpr unsigned doublings_max = 10;
   // If both sources have failed, nothing speaks against the settings, and the first retry is due.

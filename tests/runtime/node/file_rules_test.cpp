@@ -77,11 +77,16 @@ TEST(FileRules, RestartANodeOnlyForTheSettingsOfItsOwnFile) {
 
 TEST(FileRules, RetryFailedSettingsWithAPauseThatDoubles) {
   EXPECT_EQ(rounds_before_retry({}), std::nullopt) << "the node may not come back by itself";
-  EXPECT_EQ(rounds_before_retry({.has_failed_too = true}), 0u);
+  EXPECT_EQ(rounds_before_retry({.has_failed_too = true}), std::nullopt);
   EXPECT_EQ(rounds_before_retry({.was_abandoned = true}), 1u);
-  EXPECT_EQ(rounds_before_retry({.was_abandoned = true, .earlier_fallbacks = 2}), 7u);
-  EXPECT_EQ(rounds_before_retry({.has_failed_too = true, .earlier_fallbacks = 2}), 3u);
-  EXPECT_EQ(rounds_before_retry({.was_abandoned = true, .earlier_fallbacks = 100}), 1023u);
+  EXPECT_EQ(rounds_before_retry({.was_abandoned = true, .earlier_fallbacks = 1}), std::nullopt);
+  const auto after_both_have_failed = [](unsigned fallbacks) {
+    return rounds_before_retry(
+        {.was_abandoned = true, .has_failed_too = true, .earlier_fallbacks = fallbacks});
+  };
+  EXPECT_EQ(after_both_have_failed(0), 0u);
+  EXPECT_EQ(after_both_have_failed(2), 3u);
+  EXPECT_EQ(after_both_have_failed(100), 1023u);
 }
 
 TEST(FileRules, RefuseAFileThatTheDataForbids) {

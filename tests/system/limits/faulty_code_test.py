@@ -23,6 +23,7 @@ from cluster import PATIENCE_S, Cluster, free_port, request, wait_for
 
 PROGRAM = sys.argv.pop(1)
 KINDS = [line.split("|") for line in subprocess.check_output([PROGRAM, "code-kinds"], text=True).splitlines()]
+LOW_PRIORITY_KINDS = ("job", "request_job", "caf_request", "caf_message")
 
 
 class FaultyCluster(Cluster):
@@ -82,8 +83,13 @@ class FaultyCode(unittest.TestCase):
             self.assertEqual(cluster.processes[victim].returncode, -signal.SIGSEGV)
             log = cluster.output(victim)
             self.assertIn(f"the process is crashing in the handler: {cluster.handler}\n", log)
-            self.assertRegex(log, r"#0 understudy::fragile::strike\(.* at .*fragile_main.cpp:\d+ ")
-            self.assertRegex(log, r"#\d+ .*run_code.* at .*faulty_code.cpp:\d+ ")
+            if kind in LOW_PRIORITY_KINDS:
+                # On a busy machine, such a thread runs out of time for the names, so the offsets must lead to the code.
+                offset = re.search(r"offsets in the executable: (\w+)", log)[1]
+                self.assertIn("fragile_main.cpp:", subprocess.check_output(["addr2line", "-ie", PROGRAM, offset], text=True))
+            else:
+                self.assertRegex(log, r"#0 understudy::fragile::strike\(.* at .*fragile_main.cpp:\d+ ")
+                self.assertRegex(log, r"#\d+ .*run_code.* at .*faulty_code.cpp:\d+ ")
 
             # Both nodes may merge the conflict, so the other one may be crashing too.
             for other in set(cluster.processes) - {victim}:

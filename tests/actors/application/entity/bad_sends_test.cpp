@@ -36,7 +36,7 @@ struct carrier : us::effect {
 };
 
 /// Refuses each call once its outbox is full.
-struct warehouse : us::entity<Notes> {
+struct warehouse : us::entity<Register> {
   using requests = us::list<Note>;
   void on(Note::Reader note) { send(us::ref<carrier>{}, note); }
 };

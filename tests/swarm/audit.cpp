@@ -253,15 +253,19 @@ std::string audit_tallies(const client_record& record, deployment& cluster, stat
 }
 
 /// Repeats `write` with the highest age, which is true in any case. Returns true if it has run.
+/// The retry may also be done without a run, because the backup carries the reply to its key.
 static bool runs_again(deployment& restored, const std::string& service, const std::string& key,
                        const tally_operation& write) {
   auto& client = restored.client(restored.reachable().front());
   const submit_options retry{.idempotency_key = write.idempotency_key, .retry_age_ms = UINT32_MAX};
   const auto amount = tally_history::amount_of(*write.digit);
   const auto fill = [amount](Add::Builder add) { add.setAmount(amount); };
-  return service == "kv"
-             ? call_kv(client, {"INCRBY", key, std::to_string(amount)}, retry).wait().done()
-             : client.call<Add>(ref<tally>{key}, fill, retry).wait().done();
+  const auto before = read_tally(restored, service, key);
+  if (service == "kv")
+    (void)call_kv(client, {"INCRBY", key, std::to_string(amount)}, retry).wait().done();
+  else
+    (void)client.call<Add>(ref<tally>{key}, fill, retry).wait().done();
+  return read_tally(restored, service, key) != before;
 }
 
 std::string audit_restored_tallies(const client_record& record, deployment& origin,

@@ -196,7 +196,7 @@ TYPED_TEST(CostOfSends, ThatHaveThrownLetsThemSucceedUnderSteadyLoad) {
 
 TYPED_TEST(CostOfSends, ThatHaveThrownLetsThemSucceedAmongLongSends) {
   this->seen.length = 45s;
-  this->order("bad", "bad", 1);
+  this->order("bad", "bad", 1, 10min);
   ASSERT_TRUE(this->cluster.advance_until([&] { return this->seen.thrown.size() == 1; }, 5s));
   this->seen.is_fixed = true;
   for (int round = 0; round < 50 && this->seen.done["bad"] == 0; ++round) {

@@ -7,8 +7,8 @@
 
 #include <gmock/gmock.h>
 
-#include <future>
 #include <set>
+#include <thread>
 
 #include "tests/actors/application/entity/natural.capnp.h"
 
@@ -25,7 +25,9 @@ struct bank : us::effect {
   void on(Charge::Reader charge) {
     const std::string url = "https://bank.example.com/charges";
     const auto decline_on_another_thread = [&] {
-      return std::async(std::launch::async, [&] { return http().post(url, "decline"); }).get();
+      us::http::response declined;
+      std::jthread{[&] { declined = http().post(url, "decline"); }}.join();
+      return declined;
     };
     if (charge.getHow() == Charge::How::UNCHECKED) return (void)decline_on_another_thread().body;
     if (charge.getHow() == Charge::How::TOLERATED) return (void)decline_on_another_thread().ok();

@@ -50,7 +50,7 @@ void shared_bug_drill::call(const std::string& user) {
       is_for_entity ? client.send<message::Invoke, Runs>(invoke) : client.send<Chore, Runs>(fill);
 
   // The bound does not hold for a burst, so the next call waits.
-  const auto state = sent.state();
+  const auto& state = sent.state();
   release_.run_for(pause_length_min, [&] { return state->is_complete() && are_all_nodes_alive(); });
   const bool is_parked = state->is_complete() && state->result().reason == message::Reason::PARKED;
   latest_parking_ = is_parked ? state->result().text : "";

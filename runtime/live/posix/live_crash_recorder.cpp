@@ -48,15 +48,16 @@ void unblock_fatal_signals() {
   for (const auto& each : fatal_signals) unblock_signal(each.number);
 }
 
-/// The timer that ends a crashed process after crash_seconds_max. It sends SIGABRT, because all
-/// signals but the fatal ones belong to the node's signal queue, or to the program.
+/// A timer that ends a crashed process after crash_seconds_max. It sends a fatal signal, because
+/// all others belong to the node's signal queue, or to the program. SIGKILL would cut a core dump
+/// short, and would not reach process 1 of a container.
 class crash_deadline {
  public:
   /// Call before any crash, because timer_create() is not async-signal-safe.
-  void create() {
+  void create(int signal) {
     sigevent event{};
     event.sigev_notify = SIGEV_SIGNAL;
-    event.sigev_signo = SIGABRT;
+    event.sigev_signo = signal;
     event.sigev_value.sival_ptr = this;
     if (::timer_create(CLOCK_MONOTONIC, &event, &timer_) == 0) phase_ = phase::created;
   }
@@ -78,7 +79,14 @@ class crash_deadline {
   std::atomic<phase> phase_{phase::missing};
   timer_t timer_ = {};
 };
-auto& end_of_crash = *new crash_deadline;
+
+/// Two deadlines with different signals. pass_on() may give the signal of the crash back to a
+/// handler of the program, which would then also receive the deadline that uses this signal.
+auto& deadlines = *new std::array<crash_deadline, 2>;
+
+void start_deadlines() {
+  for (auto& each : deadlines) each.start();
+}
 
 /// Records the running handler of this thread as the cause of the crash, and returns its label.
 /// Returns null if the thread runs no code of the application. Async-signal-safe.
@@ -94,7 +102,7 @@ const char* blame_this_thread(crash_cause cause) {
   }
   if (recorder == nullptr || work->handler == nullptr) return nullptr;
 
-  end_of_crash.start();
+  start_deadlines();
   recorder->record(*work, cause);
   recorder->await_peers();
   return work->handler;
@@ -130,12 +138,13 @@ void pass_on(const struct fatal_signal& received, bool is_hardware_fault) {
 }
 
 void on_fatal_signal(int number, siginfo_t* info, void* context) {
-  if (end_of_crash.has_sent(*info)) std::_Exit(128 + SIGABRT);
+  for (const auto& each : deadlines)
+    if (each.has_sent(*info)) std::_Exit(128 + SIGABRT);
 
   const auto& received = *std::ranges::find(fatal_signals, number, &fatal_signal::number);
   const bool is_hardware_fault = info->si_code > 0;
   if (recording_process == ::getpid()) {
-    end_of_crash.start();
+    start_deadlines();
     // A signal from another process says nothing about the handler that it happens to interrupt.
     const bool is_own_fault = is_hardware_fault || info->si_pid == ::getpid();
     log_crash(is_own_fault ? blame_this_thread(received.cause) : nullptr, received.cause,
@@ -164,7 +173,8 @@ void on_process_exit() {
 
 bool install_crash_handlers() {
   recording_process = ::getpid();
-  end_of_crash.create();
+  deadlines[0].create(SIGABRT);
+  deadlines[1].create(SIGILL);
   unblock_fatal_signals();
   struct sigaction action {};
   action.sa_sigaction = on_fatal_signal;

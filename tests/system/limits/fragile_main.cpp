@@ -2,8 +2,8 @@
 // environment, runs that of faulty_code.hpp instead, whose code of that kind writes through a null
 // pointer if FAULTY_BUG is set too. `fragile code-kinds` prints the table of the kinds.
 //
-// With FAULTY_SAMPLES, partition_by() crashes for every key. With LINGER, the process does not end
-// after SIGABRT, as if it were writing a large core file.
+// With FAULTY_SAMPLES, partition_by() crashes for every key. With LINGER, the program has a
+// handler for SIGABRT that never returns.
 #include "tests/support/faulty_code.hpp"
 #include "tests/support/fragile.hpp"
 

@@ -123,6 +123,7 @@ class PoisonRequests(unittest.TestCase):
             cluster.wait_until("the suspicion", lambda: f"{victim} is gone (it has announced its crash)" in cluster.output(entry))
             wait_for("another key", lambda: cluster.serves(entry, ENTITY, "y"))
             self.assertEqual(cluster.ended(), [])
+            self.assertEqual(cluster.processes[victim].wait(PATIENCE_S), 128 + signal.SIGABRT)
 
     def test_a_crashed_node_ends_although_its_log_is_blocked(self):
         reader, writer = os.pipe()

@@ -10,6 +10,7 @@
 #include <csignal>
 #include <cstring>
 #include <fcntl.h>
+#include <mutex>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -35,6 +36,22 @@ void inherit_other_variables(std::vector<std::string>& environment) {
   for (char** each = environ; *each != nullptr; ++each)
     if (std::ranges::count(environment, name_of(*each), name_of) == 0)
       environment.emplace_back(*each);
+}
+
+/// Reaps the processes that have ended in the process group `group`, and in those of earlier calls.
+///
+/// Process 1 of a container becomes the parent of whatever a command leaves behind, so each check
+/// that times out could leave a zombie. A killed process may die late, so this does not block.
+void reap_orphans(pid_t group) {
+  // Never destroyed, because other threads may still run commands while the process exits.
+  static auto& groups = *new std::vector<pid_t>;
+  static std::mutex mutex;
+  const std::lock_guard lock{mutex};
+  groups.push_back(group);
+  std::erase_if(groups, [](pid_t each) {
+    for (;;)
+      if (const auto reaped = ::waitpid(-each, nullptr, WNOHANG); reaped <= 0) return reaped < 0;
+  });
 }
 
 /// Starts a program. Its output goes to this process's stderr, or nowhere if `silent` is true.
@@ -122,6 +139,7 @@ status await_exit(pid_t pid) {
   int wait_status = 0;
   if (retry_interrupted([&] { return ::waitpid(pid, &wait_status, 0); }) != pid)
     return failure{errc::io_failed, "its exit code is lost; the program must not ignore SIGCHLD"};
+  reap_orphans(pid);
   if (WIFSIGNALED(wait_status))
     return failure{errc::io_failed, "signal " + std::to_string(WTERMSIG(wait_status))};
   const auto code = WEXITSTATUS(wait_status);

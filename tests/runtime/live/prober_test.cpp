@@ -15,7 +15,9 @@
 #include <csignal>
 #include <future>
 #include <map>
+#include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 #include <thread>
 #include <unistd.h>
 
@@ -54,6 +56,21 @@ struct Prober : testing::Test {
   caf::actor receiver;
   std::unique_ptr<live_prober> prober = std::make_unique<live_prober>();
 };
+
+// A subreaper adopts orphans, as process 1 of a container does.
+TEST_F(Prober, LeavesNoZombieOfAProcessThatACommandHasLeftBehind) {
+  ::prctl(PR_SET_CHILD_SUBREAPER, 1);
+  const auto restore = kj::defer([] { ::prctl(PR_SET_CHILD_SUBREAPER, 0); });
+  auto started = start_without_output({"/bin/sh", "-c", "sleep 1000 &"}, {});
+  ASSERT_TRUE(started);
+  ASSERT_TRUE(await_exit(started->pid));
+  ::kill(-started->pid, SIGKILL);
+  siginfo_t orphan{};
+  ASSERT_EQ(::waitid(P_PGID, static_cast<id_t>(started->pid), &orphan, WEXITED | WNOWAIT), 0);
+
+  run_probe(command("true"));
+  EXPECT_EQ(::waitpid(orphan.si_pid, nullptr, WNOHANG), -1);
+}
 
 /// A TCP server that sends a fixed response to the first client and records the client's request.
 struct fixed_response_server {

@@ -1,9 +1,9 @@
 #include "runtime/config_file/command_line.hpp"
 
+#include "runtime/core/config/standard_descriptors.hpp"
+
 #include <csignal>
 #include <cstdlib>
-#include <fcntl.h>
-#include <unistd.h>
 
 namespace understudy {
 
@@ -21,9 +21,7 @@ std::string unknown_name_message(const cluster_config& config, std::string_view 
 }  // namespace
 
 void reset_inherited_state() {
-  // open() returns the lowest free descriptor.
-  for (const int each : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO})
-    if (::fcntl(each, F_GETFD) < 0) (void)::open("/dev/null", O_RDWR);
+  reserve_standard_descriptors();
 
   struct sigaction on_child {};
   ::sigaction(SIGCHLD, nullptr, &on_child);

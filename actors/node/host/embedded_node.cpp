@@ -20,6 +20,7 @@
 #include "actors/node/host/node_runner.hpp"
 #include "actors/node/program.hpp"
 #include "runtime/core/config/program_state.hpp"
+#include "runtime/core/config/standard_descriptors.hpp"
 #include "runtime/core/config/variables.hpp"
 #include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
@@ -387,8 +388,9 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
       entity_classes_of(application_), std::bind_front(&runner::log, this, severity::error));
 };
 
-embedded_node::embedded_node(app_factory make_app, embedded_node_options options)
-    : runner_(std::make_shared<runner>(std::move(make_app), std::move(options))) {
+embedded_node::embedded_node(app_factory make_app, embedded_node_options options) {
+  reserve_standard_descriptors();
+  runner_ = std::make_shared<runner>(std::move(make_app), std::move(options));
   runner_->start();
 }
 

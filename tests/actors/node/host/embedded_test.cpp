@@ -342,6 +342,13 @@ TEST_F(EmbeddedNode, IgnoresTheLocaleAndUmaskAndPassesNoDescriptorToAChild) {
   EXPECT_EQ(std::filesystem::status(data_of('b')).permissions(), std::filesystem::perms::owner_all);
 }
 
+TEST_F(EmbeddedNode, DoesNotReuseAClosedStandardDescriptor) {
+  auto options = options_of('a');
+  ::close(STDIN_FILENO);
+  const auto node = start_ready(std::move(options));
+  EXPECT_EQ(std::filesystem::read_symlink("/proc/self/fd/0"), "/dev/null");
+}
+
 TEST_F(EmbeddedNode, KeepsItsRecordsWithinMemoryMax) {
   const auto node = start_ready(options_of('a'));
   std::string error;

@@ -103,8 +103,8 @@ void exit_callback_actor(const caf::actor& ended, caf::error reason) {
 }
 
 caf::actor keep_exception_text(caf::actor unstarted) {
-#if !UNDERSTUDY_CAF_1
-  // CAF 1.x puts the text into the exit reason by itself. CAF 0.17 needs this handler.
+  // The default handler of CAF 0.17 drops the text. That of CAF 1.x prints it to stdout, with any
+  // secret in it.
   static_cast<caf::scheduled_actor*>(caf::actor_cast<caf::abstract_actor*>(unstarted))
       ->set_exception_handler([](std::exception_ptr& thrown) {
         try {
@@ -115,7 +115,6 @@ caf::actor keep_exception_text(caf::actor unstarted) {
           return caf::make_error(caf::sec::runtime_error);
         }
       });
-#endif
   return unstarted;
 }
 

@@ -26,6 +26,7 @@
 #include <kj/mutex.h>
 
 #include <map>
+#include <vector>
 #endif
 
 namespace understudy {
@@ -66,14 +67,32 @@ class steady_actor_clock final : public caf::actor_clock {
   ~steady_actor_clock() override { state_.lockExclusive()->is_stopping = true; }
 
   caf::disposable schedule(time_point due, caf::action f) override {
-    state_.lockExclusive()->pending.emplace(due, f);
+    // Destroying a timer can terminate an actor, so `cancelled` must outlive the lock.
+    std::vector<caf::action> cancelled;
+    auto locked = state_.lockExclusive();
+    locked->pending.emplace(due, f);
+    if (locked->pending.size() > 2 * locked->size_after_sweep) cancelled = locked->sweep();
     return std::move(f).as_disposable();
   }
 
  private:
   struct state {
     std::multimap<time_point, caf::action> pending;
+    std::size_t size_after_sweep = 0;
     bool is_stopping = false;
+
+    /// Removes and returns the cancelled timers. CAF only marks them, and leaves the removal to the
+    /// clock. Each answered request would otherwise hold memory for the rest of its timeout.
+    std::vector<caf::action> sweep() {
+      std::vector<caf::action> cancelled;
+      std::erase_if(pending, [&](const auto& timer) {
+        if (!timer.second.disposed()) return false;
+        cancelled.push_back(timer.second);
+        return true;
+      });
+      size_after_sweep = pending.size();
+      return cancelled;
+    }
   };
 
   /// The timer thread: runs each action when it is due, until the destructor stops it.

@@ -265,8 +265,7 @@ class actor_proxy final : public node_actor {
     const attempt_id attempt{from.node,       request.getStart(), request.getSlot(),
                              request.getId(), request.getOrder(), request.getPrevious()};
 
-    // The timeout comes from a peer, and decides how long this node keeps the reply. Only a
-    // send may take longer than a call.
+    // The timeout comes from a peer. Only a send may take longer than a call.
     duration timeout = std::chrono::milliseconds{request.getTimeoutMillis()};
     if (!request.hasSendId())
       timeout = std::min(

@@ -1,5 +1,7 @@
 #include "actors/application/calls/execution_table.hpp"
 
+#include <understudy/options.hpp>
+
 #include "actors/replication/replica/requests/transfer_time.hpp"
 
 #include <algorithm>
@@ -70,6 +72,8 @@ void execution_table::complete(const attempt_id& attempt, frame reply, time_poin
   memory_.add(reply.size());
   used->reply = std::move(reply);
   used->sent_at = now;
+  // The deadline of a send may be days away, and after a burst, no further call reuses its slot.
+  used->deadline = std::min<time_point>(used->deadline, now + detail::call_timeout_max);
 }
 
 frame execution_table::repeat_reply(const attempt_id& attempt, time_point now) {

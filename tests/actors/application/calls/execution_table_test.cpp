@@ -65,6 +65,16 @@ TEST_F(ExecutionTable, DropsRepliesAtTheirDeadlineOrWithoutRoomButRemembersTheAt
   EXPECT_EQ(account->total_held(), 0u);
 }
 
+TEST_F(ExecutionTable, KeepsTheReplyToALongSendOnlyForMinutes) {
+  using namespace std::chrono_literals;
+  ASSERT_EQ(table.admit(attempt(0, 1), table.start(), time_point{24h}), unseen);
+  table.complete(attempt(0, 1), reply(), time_point{1h});
+  table.expire(time_point{1h + 4min});
+  EXPECT_EQ(admit(attempt(0, 1)), replied);
+  table.expire(time_point{1h + 5min});
+  EXPECT_EQ(account->total_held(), 0u);
+}
+
 TEST_F(ExecutionTable, RepeatsNoAttemptOfAnyEarlierStartOfTheCaller) {
   const auto first_start = table.start();
   for (std::uint64_t start = 1; start <= 2 * execution_table::origins_max; ++start) {

@@ -167,24 +167,25 @@ class call_chain_tracker {
   call_chain_tracker(uncommitted_state& state, session_id session)
       : state_(state), session_(session) {}
 
-  /// Returns true if a later call of the chain of `request` has been executed. Must be called for
-  /// the requests of a slice in their order.
+  /// Returns true if a later call of the chain of `request` has been executed. The calls of a chain
+  /// must come in their order, but the scheduler may let other requests of the batch run between.
   bool has_later_call_run(message::Request::Reader request) {
-    // At the first request of each chain, search backward for the last call with a stored reply.
+    // On entering a chain, search backward for the last call with a stored reply.
     const request_sequence sequence{request.getSequence()};
-    if (sequence > chain_end_) {
-      chain_end_ = {sequence.value + request.getFollowers()};
+    const request_sequence chain_end{sequence.value + request.getFollowers()};
+    if (chain_end != chain_end_) {
+      chain_end_ = chain_end;
       last_run_ = chain_end_;
       while (last_run_ > sequence && !state_.find_reply(session_, last_run_)) --last_run_.value;
     }
-    return request.getFollowers() > 0 && last_run_ > sequence;
+    return last_run_ > sequence;
   }
 
  private:
   uncommitted_state& state_;
   session_id session_;
   request_sequence chain_end_;  ///< The last call of the current chain.
-  /// The last call of that chain that has been executed, or its first call if none has.
+  /// The last call of that chain that has been executed, or the entered call if none has.
   request_sequence last_run_;
 };
 

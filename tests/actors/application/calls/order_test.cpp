@@ -246,6 +246,18 @@ TEST_P(EntityCallOrder, HoldsWhileTheCallsWaitForTheirTurnAtTheLeader) {
   EXPECT_EQ(count_done_in_order(), 60u);
 }
 
+// Calls of several entities share a batch, and the leader's scheduler takes turns among its parts.
+TEST_P(EntityCallOrder, RejectsNoCallThatAnotherEntitysCallHasOvertaken) {
+  work_micros = 2000;
+  run([&] {
+    for (int i = 0; i < 60; ++i) write();
+    key = "second";
+    work_micros = 0;
+    write({.idempotency_key = 1});
+  });
+  EXPECT_EQ(outcomes(), std::string(61, 'd'));
+}
+
 TEST_P(EntityCallOrder, HoldsIfTheNextLeaderHasOnlyALaterCallOfTheBatch) {
   key = "second";
   cluster.network().cut(host, home);

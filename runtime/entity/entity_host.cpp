@@ -117,6 +117,26 @@ backlog_usage entity_host::usage_of_backlog(const hosted_service& owner,
   return held;
 }
 
+const hosted_service* entity_host::find_full_service_behind(const hosted_service& source) const {
+  std::uint64_t of_node = 0;
+  for (const auto& each : services_) of_node += each.index.backlog_memory();
+  const auto is_full = [&](const hosted_service& each) {
+    const auto of_service = each.index.backlog_memory();
+    return !has_backlog_room(backlog_share_, {std::max(of_node, of_service), of_service});
+  };
+  if (std::ranges::none_of(services_, is_full)) return nullptr;
+
+  // A breadth-first search. The list grows during the loop.
+  std::vector<const hosted_service*> reached{&source};
+  for (std::size_t i = 0; i < reached.size(); ++i) {
+    if (is_full(*reached[i])) return reached[i];
+    for (const auto& next : services_)
+      if (reached[i]->index.feeds(next.name()) && std::ranges::count(reached, &next) == 0)
+        reached.push_back(&next);
+  }
+  return nullptr;
+}
+
 commit_hook entity_host::commit_observer(std::string_view service) const {
   const auto* owner = find_service(service);
   return owner != nullptr && owner->has_entities() ? observe_commit_ : commit_hook{};

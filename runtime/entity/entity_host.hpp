@@ -149,6 +149,9 @@ class entity_host {
   /// backlog_ledger::usage().
   backlog_usage usage_of_backlog(const hosted_service& owner, std::string_view destination,
                                  std::string_view entity) const;
+  /// Returns a service whose backlogs have no room, and which a chain of messages from `source` may
+  /// reach. Returns null if there is none.
+  const hosted_service* find_full_service_behind(const hosted_service& source) const;
 
   handler_reports& reports() const { return reports_; }
   /// Returns the innermost speculation of the event loop, or null.

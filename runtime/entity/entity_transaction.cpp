@@ -633,8 +633,7 @@ void entity_transaction::check_backlog(const staged_message& staged) {
   const auto refuse = [&](std::string_view full_service, std::string_view whose) {
     throw backlog_error{
         fmt::format("the outbox of {} is full for a send from this {} to {}: waiting work and dead "
-                    "letters have "
-                    "used up the {} share of memory_max; try again later",
+                    "letters have used up the {} share of memory_max; try again later",
                     full_service, entity_.name, staged.to.name, whose)};
   };
   if (!environment_.has_backlog_room(service, destination, owner())) refuse(service, "sender's");
@@ -644,6 +643,9 @@ void entity_transaction::check_backlog(const staged_message& staged) {
   const auto receiver = owner_name(staged.to.name, staged.key);
   if (!environment_.has_backlog_room(staged.to.service, /*destination=*/"", receiver))
     refuse(staged.to.service, "receiver's");
+  // Neither will the handlers of the messages that it causes in further services.
+  const auto full_service = environment_.find_full_service_behind(staged.to.service);
+  if (!full_service.empty()) refuse(full_service, "service's");
 }
 
 // -- Committing

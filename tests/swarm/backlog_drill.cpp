@@ -58,6 +58,18 @@ struct forwarder : entity<Exporter> {
   void on(Ship::Reader row) { send(ref<inserter<0>>{}, row); }
 };
 
+/// The route `otherServices` leads from an intake over a courier to a forwarder, each in a service
+/// of its own.
+struct courier : entity<Exporter> {
+  using messages = list<Ship>;
+  void on(Ship::Reader row) { send(ref<forwarder>{key()}, row); }
+};
+
+struct intake : entity<Exporter> {
+  using requests = list<Ship>;
+  void on(Ship::Reader row) { send(ref<courier>{key()}, row); }
+};
+
 struct origin : entity<Exporter> {
   using requests = list<Ship>;
   using messages = list<ShipDue>;
@@ -103,7 +115,9 @@ class drill {
     }
     auto problem = find_overdraft();
     if (problem.empty()) problem = find_stopped<bystander>(working_, /*count=*/2);
-    if (problem.empty() && plan_.has_bad_row) problem = find_stopped<origin>(failing_, 20);
+    // Two messages ahead, nothing shows which calls will add to the backlog behind a bad row.
+    const bool shows_culprit = plan_.has_bad_row && plan_.route != Ship::Route::OTHER_SERVICES;
+    if (problem.empty() && shows_culprit) problem = find_stopped<origin>(failing_, 20);
     return problem.empty() ? find_lasting_backlog() : problem;
   }
 
@@ -120,8 +134,14 @@ class drill {
     exports.add<origin>("origin").add<forwarder>("forwarder").add<inserter<0>>("rows", &failing_);
     service other{"other"};
     other.add<bystander>("bystander").add<inserter<1>>("own-rows", &working_);
+    service intakes{"intakes"};
+    intakes.add<intake>("intake");
+    service couriers{"couriers"};
+    couriers.add<courier>("courier");
     return {.name = "backlogs",
-            .services = {exports, other},
+            .services = plan_.route == Ship::Route::OTHER_SERVICES
+                            ? std::vector{exports, other, intakes, couriers}
+                            : std::vector{exports, other},
             .actors = {on_each_node<loader>("loader", &failing_)}};
   }
 
@@ -136,11 +156,16 @@ class drill {
     return cluster_.client_at("a").call<Ship>(ref<Sender>{key}, fill).wait();
   }
 
+  call_result<message::Empty> ship_by_route(const std::string& key, unsigned repeats = 1) {
+    if (plan_.route == Ship::Route::OTHER_SERVICES) return ship<intake>(key, repeats);
+    return ship<origin>(key, repeats);
+  }
+
   void flood() {
     const auto senders = plan_.has_bad_row ? 1 : outage_senders;
     const auto rows_per_call = plan_.route == Ship::Route::TIMER ? flood_rows / senders : 1;
     for (unsigned i = 0; i < flood_rows / rows_per_call; ++i) {
-      ship<origin>(i % senders == 0 ? "hot" : std::to_string(i % senders), rows_per_call);
+      ship_by_route(i % senders == 0 ? "hot" : std::to_string(i % senders), rows_per_call);
       cluster_.advance(20ms);
     }
     cluster_.advance(3s);
@@ -185,7 +210,7 @@ class drill {
       return held.messages + held.timers == 0;
     };
     if (!cluster_.advance_until(is_drained, 3min)) return "a backlog does not drain";
-    const auto call = ship<origin>("hot");
+    const auto call = ship_by_route("hot");
     return call.done() ? "" : "a sender stays refused\n  " + call.error_message();
   }
 
@@ -203,7 +228,9 @@ backlog_plan draw_backlog_plan(choices& draw) {
   return {.seed = draw.stream("backlog").next(),
           .partitions = draw.on("backlog.partitions") ? 12U : 1U,
           .route = draw.pick("backlog.route", route::EFFECT,
-                             {route::ACTOR, route::MESSAGE, route::TIMER, route::DEAD_LETTER}, 0.8),
+                             {route::ACTOR, route::MESSAGE, route::TIMER, route::DEAD_LETTER,
+                              route::OTHER_SERVICES},
+                             0.8),
           .has_bad_row = draw.on("backlog.bad_row"),
           .restarts = draw.on("backlog.restart", 0.3)};
 }

@@ -115,7 +115,7 @@ struct Ship {
   repeats @2 :UInt32;  # For the route `timer`: how many rows the timer exports.
   sender @3 :Text;
 
-  enum Route { effect @0; actor @1; message @2; timer @3; deadLetter @4; }
+  enum Route { effect @0; actor @1; message @2; timer @3; deadLetter @4; otherServices @5; }
 }
 struct ShipDue { row @0 :Ship; }
 

@@ -52,7 +52,14 @@ void backlog_ledger::update(std::uint32_t partition, const hidden_key& key,
   const auto id = hash_(key.name) + static_cast<unsigned>(key.section);
   if (const auto earlier = charges.extract(id)) refund(earlier.mapped());
 
-  const auto added = value ? charge_of(key, *value) : std::nullopt;
+  if (!value) return;
+  const stored_message work{*value};
+  if (key.section == section::message && !is_answer(*work)) {
+    const auto service = key.name.substr(0, key.name.find('/'));
+    if (!feeds(service)) fed_services_.emplace(service);
+  }
+
+  const auto added = charge_of(key, *work, value->size());
   if (!added) return;
   charges.emplace(id, *added);
   by_destination_[added->destination] += added->bytes;
@@ -77,17 +84,17 @@ backlog_usage backlog_ledger::usage(std::string_view destination, std::string_vi
 }
 
 std::optional<backlog_ledger::charge> backlog_ledger::charge_of(const hidden_key& key,
-                                                                std::string_view value) const {
-  const stored_message work{value};
-  const auto destination = backlog_destination_of(key, *work);
+                                                                message::StoredMessage::Reader work,
+                                                                std::size_t value_bytes) const {
+  const auto destination = backlog_destination_of(key, work);
   if (destination.empty()) return std::nullopt;
 
   // The entity is the one that lives in this partition.
   const bool has_arrived = key.section == section::aside || key.section == section::dead;
-  const auto entity = owner_at(has_arrived ? deciding_entity(*work) : work->getSender());
+  const auto entity = owner_at(has_arrived ? deciding_entity(work) : work.getSender());
   return charge{.destination = hash_(destination),
                 .entity = hash_(entity),
-                .bytes = value.size() + backlog_overhead_bytes(key, entity)};
+                .bytes = value_bytes + backlog_overhead_bytes(key, entity)};
 }
 
 void backlog_ledger::refund(const charge& ended) {

@@ -18,9 +18,13 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
+#include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
+
+#include "messages/entity.capnp.h"
 
 namespace understudy::entities {
 
@@ -42,6 +46,8 @@ class backlog_ledger {
   /// Returns the usage of `destination` and of the entity with the owner_name() `entity`, as if the
   /// node had no other service.
   backlog_usage usage(std::string_view destination, std::string_view entity) const;
+  /// Returns true if this node has seen the service send a message, not an answer, to `service`.
+  bool feeds(std::string_view service) const { return fed_services_.contains(service); }
 
  private:
   /// What one record has added. The commit hook does not report the value of an erased record.
@@ -53,7 +59,8 @@ class backlog_ledger {
   /// Bytes by the hash of a name, which takes less memory than the name. Has no entry of 0.
   using totals = std::unordered_map<std::uint64_t, std::uint64_t>;
 
-  std::optional<charge> charge_of(const hidden_key& key, std::string_view value) const;
+  std::optional<charge> charge_of(const hidden_key& key, message::StoredMessage::Reader work,
+                                  std::size_t value_bytes) const;
   void refund(const charge& ended);
 
   keyed_hash hash_;
@@ -62,6 +69,7 @@ class backlog_ledger {
   totals by_destination_;
   totals by_entity_;
   std::uint64_t bytes_ = 0;
+  std::set<std::string, std::less<>> fed_services_;
 };
 
 }  // namespace understudy::entities

@@ -456,6 +456,11 @@ backlog_usage work_index::usage_of_backlog(std::string_view destination,
   return backlogs_.usage(destination, entity);
 }
 
+bool work_index::feeds(std::string_view service) const {
+  const std::lock_guard lock{mutex_};
+  return backlogs_.feeds(service);
+}
+
 std::uint64_t work_index::aside_bytes(std::uint32_t partition) const {
   const std::lock_guard lock{mutex_};
   return partitions_.at(partition).aside.sum_of_types().bytes;

@@ -391,17 +391,19 @@ class settings_agent final : public node_actor {
   /// Returns true if this node may restart now, and keeps the time for which it has waited.
   ///
   /// One `settings apply` can ask all nodes to restart, which would stop the cluster if they did so
-  /// at once. Each node therefore waits for a time that grows with its position in the view. The
-  /// wait begins anew while another node is away. It is longer by `rounds` turns of all nodes.
+  /// at once. The nodes therefore take turns. This node first waits for `rounds` turns of all
+  /// nodes, and that wait begins anew while another node is away.
   bool has_turn_to_restart(const cluster_view& view, unsigned rounds) {
     const bool is_any_away = std::ranges::any_of(view.nodes, [this](const peer& each) {
       return each.id != node().id && !node().observed->links.is_running(each.id);
     });
     if (is_any_away || !restart_wanted_since_) restart_wanted_since_ = now();
     const auto position = std::ranges::find(view.nodes, node().id, &peer::id) - view.nodes.begin();
-    const auto turns = rounds * std::ssize(view.nodes) + position;
-    return !is_any_away &&
-           now() - *restart_wanted_since_ >= turns * 2 * node_departure::notice_time;
+    const bool has_waited =
+        now() - *restart_wanted_since_ >= rounds * std::ssize(view.nodes) * restart_turn;
+    return !is_any_away && has_waited &&
+           is_turn_to_restart(std::chrono::milliseconds{node().cluster_time_ms()},
+                              static_cast<std::size_t>(position), view.nodes.size());
   }
 
   void start_again() {

@@ -61,7 +61,7 @@ class rollback_drill {
 
     // Each node may wait for one round of turns, which begins anew when another node restarts.
     const auto count = std::ssize(members);
-    return await_good_settings(limit + count * count * 2 * node_departure::notice_time + 60s);
+    return await_good_settings(limit + count * count * restart_turn + 60s);
   }
 
   std::string draw_unusable_retention() {
@@ -174,9 +174,8 @@ class rollback_drill {
   }
 
   std::string await_good_settings(duration limit) {
-    // Nodes that are ready take turns for their restarts, and each waits for all before it.
-    const auto count = std::ssize(cluster_.members());
-    const auto turns = count * count * node_departure::notice_time;
+    // Nodes that are ready take turns for their restarts, and each may just have missed its turn.
+    const auto turns = 2 * std::ssize(cluster_.members()) * restart_turn;
     const auto find_problem = [this] {
       const auto join = admin_.continue_joins();
       return join.empty() ? find_other_settings() : join;

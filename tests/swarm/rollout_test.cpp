@@ -75,9 +75,11 @@ TEST_F(Rollout, RestartsReadyNodesOneAtATime) {
   };
   const auto before = starts();
   apply_by_command(7);
-  run_for(5s);
-  EXPECT_EQ(starts(), before + 1);
-  run_for(60s);
+  for (int i = 0; i < 10; ++i) {
+    const auto earlier = starts();
+    run_for(7s);
+    EXPECT_LE(starts(), earlier + 1);
+  }
   EXPECT_EQ(starts(), before + 3);
 }
 

@@ -127,8 +127,8 @@ class effect_runner {
   /// Calls `f(effect_queue&)` if `partition` has pending effects for `destination`.
   template <class F>
   void with_queue(std::uint32_t partition, std::string_view destination, F f) const;
-  /// Sends RunningEffects after one heartbeat, and repeats that while any effect is active.
   std::int64_t heartbeats_per_report(std::size_t count) const;
+  /// Sends RunningEffects after one heartbeat, and repeats that while any effect is active.
   void schedule_report();
   void report_running();
   void send_report(std::uint32_t partition, const std::vector<capnp::Data::Reader>& names);

@@ -45,6 +45,14 @@ std::optional<unsigned> rounds_before_retry(const fallback_facts& fallback) {
   return (1u << std::min(doublings, doublings_max)) - 1;
 }
 
+bool is_turn_to_restart(std::chrono::milliseconds cluster_time, std::size_t position,
+                        std::size_t node_count) {
+  // A node checks once per second, and must leave the rest of its turn for the restart.
+  constexpr std::chrono::seconds beginning{2};
+  const auto turn = static_cast<std::size_t>(cluster_time / restart_turn);
+  return turn % node_count == position && cluster_time % restart_turn < beginning;
+}
+
 status check_file_may_run(const std::string& stored, const std::string& file, bool is_new) {
   if (const auto checked = check_settings_change(stored, file); !checked) return checked.error();
 

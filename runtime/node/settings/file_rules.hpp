@@ -12,6 +12,7 @@
 
 #include <understudy/error.hpp>
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -100,6 +101,16 @@ struct fallback_facts {
 /// late, and only another start can tell. The pause doubles, because bad settings cost two restarts
 /// each time.
 std::optional<unsigned> rounds_before_retry(const fallback_facts& fallback);
+
+/// The time between the turns of two nodes to restart. It covers an orderly stop and a start.
+inline constexpr std::chrono::seconds restart_turn{10};
+
+/// Returns true if the node at `position` among `node_count` nodes may begin a restart now.
+///
+/// The turns follow the cluster's time, and not the start of a node's wait. Nodes begin to wait at
+/// different times, so waits of different lengths could still end together.
+bool is_turn_to_restart(std::chrono::milliseconds cluster_time, std::size_t position,
+                        std::size_t node_count);
 
 /// Checks that a node may run the settings `file` in a cluster with the settings `stored`, which
 /// this version of the program need not be able to parse. A file that is not `is_new` serves only

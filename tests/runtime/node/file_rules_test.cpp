@@ -118,5 +118,21 @@ TEST(AccessRules, AreReadFromSettingsThatAreOtherwiseInvalid) {
   EXPECT_EQ(access_rules_of("cluster.anonymous = 'later role'").anonymous, user_role::none);
 }
 
+TEST(RestartTurns, LeaveSecondsBetweenAnyTwoNodesAndReachEach) {
+  using namespace std::chrono_literals;
+  std::vector<std::pair<std::chrono::milliseconds, std::size_t>> turns;
+  for (auto time = 1'000'000ms; time < 1'030'000ms; time += 100ms)
+    for (std::size_t node = 0; node < 3; ++node)
+      if (is_turn_to_restart(time, node, 3)) turns.emplace_back(time, node);
+
+  std::size_t handovers = 0;
+  for (std::size_t i = 1; i < turns.size(); ++i) {
+    if (turns[i].second == turns[i - 1].second) continue;
+    ++handovers;
+    EXPECT_GE(turns[i].first - turns[i - 1].first, 8s);
+  }
+  EXPECT_EQ(handovers, 2U);
+}
+
 }  // namespace
 }  // namespace understudy

@@ -296,8 +296,8 @@ def check_failover(site, victim, is_silent):
     lost = [address for node, address in ADDRESSES.items() if node != victim] + ([PROXY] if is_silent else [])
     address = next(new_addresses)
     with contextlib.ExitStack() as stack:
-        # The nodes take turns, so each gets one of the watches, and one of the early calls.
-        early_watches = [open_watch(site, stack, address) for _ in "abc"]
+        # The nodes take turns. A node that has just returned shifts the first round, so only two rounds give each node a watch.
+        early_watches = [open_watch(site, stack, address) for _ in "abc" * 2]
         used = [stack.enter_context(site.connect(address)) for _ in "abc"]
         assert [status_of(each, "GET", "/") for each in used] == [200] * 3
         pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(6))

@@ -48,6 +48,7 @@ TEST_F(Rollout, LeavesNoNodeBehindInARollback) {
   restart("a");  // Takes the new settings, although its file is old.
   set_retention("c", 0);
   restart("c");
+  run_for(4 * restart_turn);
   EXPECT_FALSE(cluster_->console().finds(finding_code::restart_needed));
 }
 

@@ -147,6 +147,10 @@ class rollback_drill {
   bool replace_file(const std::string& name, const cluster_file& file) {
     cluster_.note("operator: " + name + " gets a file");
     host(name).file.shared = file.shared;
+    // A node that has joined with the bad file may have a zone that only that file allows. The
+    // operator then does what the error says.
+    if (!host(name).file.parse())
+      for (auto& [node, keys] : host(name).file.nodes) keys.erase("zone");
     host(name).applies_settings = true;
     if (host(name).is_lost) return false;
     auto& node = cluster_.world().node(name);

@@ -48,7 +48,7 @@ void unblock_fatal_signals() {
   for (const auto& each : fatal_signals) unblock_signal(each.number);
 }
 
-/// A timer that ends a crashed process after crash_seconds_max. It sends a fatal signal, because
+/// A timer that ends a crashed process. It sends a fatal signal, because
 /// all others belong to the node's signal queue, or to the program. SIGKILL would cut a core dump
 /// short, and would not reach process 1 of a container.
 class crash_deadline {
@@ -62,11 +62,11 @@ class crash_deadline {
     if (::timer_create(CLOCK_MONOTONIC, &event, &timer_) == 0) phase_ = phase::created;
   }
   /// Starts the timer, unless an earlier crash has done that.
-  void start() {
+  void start(int seconds) {
     auto expected = phase::created;
     if (!phase_.compare_exchange_strong(expected, phase::started)) return;
     unblock_fatal_signals();  // The caller may be handling a SIGABRT, and be the only thread.
-    const itimerspec once{.it_interval = {}, .it_value = {crash_seconds_max, 0}};
+    const itimerspec once{.it_interval = {}, .it_value = {seconds, 0}};
     ::timer_settime(timer_, 0, &once, nullptr);
   }
   bool has_sent(const siginfo_t& signal) const {
@@ -85,7 +85,9 @@ class crash_deadline {
 auto& deadlines = *new std::array<crash_deadline, 2>;
 
 void start_deadlines() {
-  for (auto& each : deadlines) each.start();
+  // At the same moment, both would reach one thread, and the program's handler could run first.
+  deadlines[0].start(crash_seconds_max - 1);
+  deadlines[1].start(crash_seconds_max);
 }
 
 /// Records the running handler of this thread as the cause of the crash, and returns its label.

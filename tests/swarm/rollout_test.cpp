@@ -242,7 +242,7 @@ class LateDatabase : public Rollout {
 
   /// Runs until no node has fallen back, and expects that they restart one at a time.
   void expect_return_to(duration retention) {
-    const auto count_nodes = [this](const auto& holds) {
+    const auto count_nodes = [](const auto& holds) {
       return std::ranges::count_if(std::vector{"a", "b", "c"}, holds);
     };
     const auto is_away = [this](const char* name) {

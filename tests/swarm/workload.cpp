@@ -385,8 +385,8 @@ workload::request workload::draw_retry(request& next, duration delay) {
   next.options.idempotency_key = next.id;
   // One end user sends most requests, and so floods a small share of memory.
   if (next.of->group == "shop" && shows("end_users", 0.8))
-    next.options.on_behalf_of = {
-        random_.bernoulli(0.6) ? "bob" : fmt::format("u{}", random_.between(0, 30))};
+    next.options.on_behalf_of =
+        principal{random_.bernoulli(0.6) ? "bob" : fmt::format("u{}", random_.between(0, 30))};
   if (plan_.expires_keys && random_.bernoulli(0.3)) next.options.temporary_key_seconds = 2;
   auto retry = next;
   if (retry.options.on_behalf_of && random_.bernoulli(0.3))

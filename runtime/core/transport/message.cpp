@@ -67,6 +67,8 @@ const char* reason_phrase(int status) {
 }  // namespace
 
 bool case_insensitive_less::operator()(std::string_view a, std::string_view b) const {
+  // A request looks up many headers that it lacks, and the sizes settle most of those comparisons.
+  if (a.size() != b.size()) return a.size() < b.size();
   return std::ranges::lexicographical_compare(a, b, {}, lower, lower);
 }
 

@@ -240,8 +240,9 @@ TEST_P(RemoteCallOrder, HoldsIfFramesAreLostRepeatedAndReordered) {
 TEST_P(EntityCallOrder, HoldsWhileTheCallsWaitForTheirTurnAtTheLeader) {
   work_micros = 2000;
   run([&] {
-    // A public request with a key belongs to another user of the scheduler.
-    for (std::uint64_t i = 0; i < 60; ++i) write({.idempotency_key = i % 4 < 2 ? 0 : i});
+    // An end user's request with a key belongs to another user of the scheduler.
+    for (std::uint64_t i = 0; i < 60; ++i)
+      write({.idempotency_key = i % 4 < 2 ? 0 : i, .on_behalf_of = principal{"ann"}});
   });
   EXPECT_EQ(count_done_in_order(), 60u);
 }
@@ -253,7 +254,7 @@ TEST_P(EntityCallOrder, RejectsNoCallThatAnotherEntitysCallHasOvertaken) {
     for (int i = 0; i < 60; ++i) write();
     key = "second";
     work_micros = 0;
-    write({.idempotency_key = 1});
+    write({.idempotency_key = 1, .on_behalf_of = principal{"ann"}});
   });
   EXPECT_EQ(outcomes(), std::string(61, 'd'));
 }

@@ -13,6 +13,7 @@
 #include "actors/node/settings_agent.hpp"
 
 #include "actors/admin/status/admin_actor.hpp"
+#include "actors/admin/status/readiness.hpp"
 #include "actors/cluster/metadata/settings_rules.hpp"
 #include "actors/node/start_progress.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
@@ -41,8 +42,8 @@ constexpr duration file_check_interval = std::chrono::seconds{1};
 constexpr duration start_poll_interval = std::chrono::milliseconds{50};
 /// How long the start of the actors may take before that counts as a problem.
 constexpr duration usual_start_time = std::chrono::seconds{5};
-/// How long the report of another node's problem counts, so that two reports may be lost.
-constexpr duration problem_lifetime = 3 * file_check_interval;
+/// How long a report of another node counts, so that two reports may be lost.
+constexpr duration report_lifetime = 3 * file_check_interval;
 
 actor_key settings_agent_key() {
   return actor_key_of("settings agent");
@@ -93,8 +94,10 @@ class settings_agent final : public node_actor {
     tick();
     dispatch_table table{
         {on<message::SettingsProblem>([this](auto, const understudy::sender& from) {
-          if (node().view()->find(from.node) != nullptr) problems_heard_at_[from.node] = now();
-        })}};
+           if (node().view()->find(from.node) != nullptr) problems_heard_at_[from.node] = now();
+         }),
+         on<message::StillStarting>(
+             [this](auto, const understudy::sender&) { peer_away_at_ = now(); })}};
     return serve(std::move(table), {[this](const view_changed&) { check(); }});
   }
 
@@ -120,10 +123,10 @@ class settings_agent final : public node_actor {
 
   // -- The start
 
-  /// Takes snapshots until the start has succeeded and the node's file is committed. An actor may
-  /// begin to fail while the commit waits for a majority.
+  /// Takes snapshots until the start has succeeded, the replicas have caught up and the node's file
+  /// is committed. An actor may begin to fail while the commit waits for a majority.
   void watch_start() {
-    if (has_started() && settings().step != file_action::commit) return;
+    if (has_started() && has_caught_up_ && settings().step != file_action::commit) return;
     // A start that takes long is no longer urgent, and a snapshot asks each replica.
     const bool is_urgent = now() - started_at_ < usual_start_time;
     after(is_urgent ? start_poll_interval : file_check_interval, [this] { watch_start(); });
@@ -162,6 +165,8 @@ class settings_agent final : public node_actor {
     if (progress_.has_new_service && are_actors_overdue()) progress_.state = phase::started;
     if (has_started()) has_ever_started_ = true;
     if (progress_.state == phase::failing && !has_ever_started_) has_actor_failed_ = true;
+    const bool has_come_to_end = has_started() || is_start_stuck();
+    if (has_come_to_end && !delays_any_quorum(snapshot, node().timing)) has_caught_up_ = true;
     store_record();
     check();
   }
@@ -231,7 +236,9 @@ class settings_agent final : public node_actor {
   void tick() {
     check();
     check_stored_values();
-    if (has_problem_) tell_peers_of_problem();
+    if (has_problem_) tell_peers<message::SettingsProblem>();
+    // A node of release 0.1.0 would warn of an unknown message.
+    if (!has_caught_up_ && node().view()->is_upgraded) tell_peers<message::StillStarting>();
     after(file_check_interval, [this] { tick(); });
   }
 
@@ -392,11 +399,13 @@ class settings_agent final : public node_actor {
   ///
   /// One `settings apply` can ask all nodes to restart, which would stop the cluster if they did so
   /// at once. The nodes therefore take turns. This node first waits for `rounds` turns of all
-  /// nodes, and that wait begins anew while another node is away.
+  /// nodes, and that wait begins anew while another node is away. A node is away until its replicas
+  /// have caught up, which on a slow disk takes longer than a turn.
   bool has_turn_to_restart(const cluster_view& view, unsigned rounds) {
-    const bool is_any_away = std::ranges::any_of(view.nodes, [this](const peer& each) {
-      return each.id != node().id && !node().observed->links.is_running(each.id);
-    });
+    for (const auto& each : view.nodes)
+      if (each.id != node().id && !node().observed->links.is_running(each.id))
+        peer_away_at_ = now();
+    const bool is_any_away = now() - peer_away_at_ < report_lifetime;
     if (is_any_away || !restart_wanted_since_) restart_wanted_since_ = now();
     const auto position = std::ranges::find(view.nodes, node().id, &peer::id) - view.nodes.begin();
     const bool has_waited =
@@ -535,16 +544,16 @@ class settings_agent final : public node_actor {
       if (rollout_position(each) != own) has_other_machine = true;
       const auto heard = problems_heard_at_.find(each.id);
       const bool has_problem =
-          heard != problems_heard_at_.end() && now() - heard->second < problem_lifetime;
+          heard != problems_heard_at_.end() && now() - heard->second < report_lifetime;
       if (has_problem && rollout_position(each) > own) return false;
     }
     return has_other_machine;
   }
 
-  void tell_peers_of_problem() {
+  template <class Message>
+  void tell_peers() {
     for (const auto view = node().view(); const auto& each : view->nodes)
-      if (each.id != node().id)
-        (void)send_frame<message::SettingsProblem>({each.id, key()}, {}, [](auto) {});
+      if (each.id != node().id) (void)send_frame<Message>({each.id, key()}, {}, [](auto) {});
   }
 
   const std::vector<std::string> actors_;
@@ -553,6 +562,7 @@ class settings_agent final : public node_actor {
   start_progress progress_;
   time_point actors_due_since_ = now();  ///< Since when nothing keeps the actors from starting.
   bool has_ever_started_ = false;
+  bool has_caught_up_ = false;     ///< True once the other nodes may restart.
   bool has_actor_failed_ = false;  ///< True if an actor has kept failing during this start.
   start_record stored_record_ = plan().record;
   bool has_stored_settings_ = false;
@@ -568,6 +578,7 @@ class settings_agent final : public node_actor {
   bool is_sending_ = false;
   std::string action_;  ///< The change that the audit trail still lacks.
   std::optional<time_point> restart_wanted_since_;  ///< See has_turn_to_restart().
+  time_point peer_away_at_ = now();  ///< When another node was last down, or still starting.
   bool has_settled_ = false;  ///< True once the node has been at rest, or has reported a problem.
   bool is_restarting_ = false;
 

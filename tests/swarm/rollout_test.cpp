@@ -84,6 +84,34 @@ TEST_F(Rollout, RestartsReadyNodesOneAtATime) {
   EXPECT_EQ(starts(), before + 3);
 }
 
+TEST_F(Rollout, RestartsNoFurtherNodeWhileASlowDiskKeepsOneFromCatchingUp) {
+  for (const auto* name : {"a", "b", "c"}) {
+    set_retention(name, 7);
+    restart(name);
+  }
+  apply_by_command(9);
+  for (const auto* name : {"a", "b", "c"}) restart(name);
+  std::map<std::string, std::uint64_t> starts;
+  for (const auto* name : {"a", "b", "c"}) starts[name] = node(name).start_count();
+  const auto restarted_nodes = [&] {
+    std::string names;
+    for (const auto& [name, count] : starts)
+      if (node(name).start_count() > count) names += name;
+    return names;
+  };
+
+  apply_by_command(7);
+  ASSERT_TRUE(cluster_->world().run_until([&] { return !restarted_nodes().empty(); }, 60s));
+  const auto first = restarted_nodes();
+  node(first).disk().hang();
+  run_for(4 * restart_turn);
+  EXPECT_EQ(restarted_nodes(), first);
+
+  node(first).disk().unhang();
+  run_for(12 * restart_turn);
+  EXPECT_EQ(restarted_nodes(), "abc");
+}
+
 TEST_F(Rollout, OnlyRecordsTheFileOfAnEmptyNodeAndReportsAnAbandonedOne) {
   set_retention("c", 7);
   restart("c");

@@ -215,6 +215,17 @@ bool awaits_metadata(const node_snapshot& snapshot, const timing& timeouts) {
          local.service == service_state::WAITS;
 }
 
+bool delays_any_quorum(const node_snapshot& snapshot, const timing& timeouts) {
+  const auto& view = *snapshot.cluster;
+  for (const auto& [service, reports] : snapshot.services)
+    for (const auto& [partition, report] : reports) {
+      if (awaits_upgrade(view, service, partition)) continue;
+      const auto vote = read_local_report(report).condition.vote;
+      if (delays_quorum(snapshot, view.find_assignment(service, partition), vote)) return true;
+    }
+  return awaits_metadata(snapshot, timeouts);
+}
+
 std::optional<unreadiness> find_unreadiness(const node_context& node, const node_snapshot& snapshot,
                                             const std::vector<reported_service>& services) {
   // The node as a whole must work.

@@ -49,6 +49,9 @@ std::string unready_reason(const node_context& node, const node_snapshot& snapsh
 /// the group can bring the replica up to date.
 bool awaits_metadata(const node_snapshot& snapshot, const timing& timeouts);
 
+/// Returns true if the node breaks readiness_rule::votes_current, so that no other may restart.
+bool delays_any_quorum(const node_snapshot& snapshot, const timing& timeouts);
+
 /// Returns why the metadata group cannot commit, as far as the node knows, or nullopt.
 std::optional<std::string> metadata_problem(const node_snapshot& snapshot);
 

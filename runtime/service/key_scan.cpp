@@ -14,6 +14,7 @@ key_page scan_keys(record_view& records, std::string_view prefix, const key_posi
   std::vector<std::pair<std::uint32_t, std::string>> found;
   slot_bookmark bookmark{after.slot, after.key};
   scan_budget budget{2 * scan_budget::default_steps, bookmark};
+  budget.skip_values();
   const auto next = records.scan(after.slot, budget, [&](std::string_view key, std::string_view) {
     if (!key.starts_with(prefix)) return;
     if (const auto slot = state::slot_of(key); slot > after.slot || key > after.key)

@@ -113,36 +113,39 @@ std::string kind_view::full_key(std::string_view key) const {
   return prefix_ + std::string{key};
 }
 
-bool kind_view::owns_key(std::string_view stored_key) const {
-  return prefix_.empty() ? !stored_key.starts_with(name_delimiter)
-                         : stored_key.starts_with(prefix_);
+bool kind_view::owns_key(std::string_view prefix, std::string_view stored_key) {
+  return prefix.empty() ? !stored_key.starts_with(name_delimiter) : stored_key.starts_with(prefix);
 }
 
 std::uint32_t kind_view::scan(std::uint32_t cursor, scan_budget& budget, const record_callback& f) {
+  budget.limit_values_to(std::bind_front(&kind_view::owns_key, prefix_));
   return base_.scan(cursor, budget, [&](std::string_view key, std::string_view bytes) {
-    if (owns_key(key)) f(key.substr(prefix_.size()), bytes);
+    if (owns_key(prefix_, key)) f(key.substr(prefix_.size()), bytes);
   });
 }
 
-void kind_view::scan_all(const record_callback& f) {
+void kind_view::for_each_key(const std::function<void(std::string_view)>& f) {
   // The scan is complete when its cursor returns to 0.
   std::uint32_t next = 0;
   do {
     scan_budget budget;
-    next = scan(next, budget, f);
+    budget.skip_values();
+    next = base_.scan(next, budget, [&](std::string_view key, std::string_view) {
+      if (owns_key(prefix_, key)) f(key.substr(prefix_.size()));
+    });
   } while (next != 0);
 }
 
 std::uint64_t kind_view::size() {
   std::uint64_t count = 0;
-  scan_all([&](std::string_view, std::string_view) { ++count; });
+  for_each_key([&](std::string_view) { ++count; });
   return count;
 }
 
 void kind_view::clear() {
   // Collect the keys first, so that no record is erased during the scan.
   std::vector<std::string> keys;
-  scan_all([&](std::string_view key, std::string_view) { keys.emplace_back(key); });
+  for_each_key([&](std::string_view key) { keys.emplace_back(key); });
   for (const auto& key : keys) erase(key);
 }
 

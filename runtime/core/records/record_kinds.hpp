@@ -112,8 +112,8 @@ class kind_view final : public record_view {
 
  private:
   std::string full_key(std::string_view key) const;
-  bool owns_key(std::string_view stored_key) const;
-  void scan_all(const record_callback& f);
+  static bool owns_key(std::string_view prefix, std::string_view stored_key);
+  void for_each_key(const std::function<void(std::string_view)>& f);
 
   record_view& base_;
   std::string prefix_;

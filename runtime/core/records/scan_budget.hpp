@@ -52,11 +52,17 @@ class scan_budget {
   /// Returns true if no steps are left.
   bool is_exhausted() const { return remaining_ == 0; }
 
-  /// @internal Lets the scan show the newest version of a record in place of running the
-  ///   application's merge function. For a scan that needs only the keys of such records.
-  void skip_merges() { skips_merges_ = true; }
-  /// @internal Returns true after skip_merges().
-  bool skips_merges() const { return skips_merges_; }
+  /// @internal Declares that the scan reads only the values of the records that `filter` accepts.
+  ///   Of the others, it needs at most the keys, so it neither merges nor misses their siblings.
+  void limit_values_to(std::function<bool(std::string_view key)> filter) {
+    value_filter_ = std::move(filter);
+  }
+  /// @internal Declares that the scan reads no value of the program's records.
+  void skip_values() {
+    limit_values_to([](std::string_view) { return false; });
+  }
+  /// @internal Returns true unless limit_values_to() excludes `key`.
+  bool reads_value_of(std::string_view key) const { return !value_filter_ || value_filter_(key); }
 
   /// @internal Returns the key after which a scan from `cursor` continues, or an empty string if
   /// the
@@ -76,7 +82,7 @@ class scan_budget {
  private:
   std::size_t remaining_;
   slot_bookmark* bookmark_ = nullptr;
-  bool skips_merges_ = false;
+  std::function<bool(std::string_view key)> value_filter_;
 };
 
 /// Visits one record of a scan. The views are valid only during the call.

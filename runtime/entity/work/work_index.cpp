@@ -245,7 +245,7 @@ void work_index::continue_scan(std::uint32_t partition, const record_scanner& sc
   std::vector<std::pair<std::string, std::string>> found;
   // One record whose merge function fails or is parked must not stop the work of all others.
   scan_budget budget;
-  budget.skip_merges();
+  budget.skip_values();
   const auto next = scan(*cursor, budget, [&](std::string_view key, std::string_view value) {
     const auto hidden = hidden_key::parse(key);
     if (hidden && (hidden->section == section::tail || hidden->section == section::head))

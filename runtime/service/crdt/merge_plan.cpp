@@ -312,7 +312,6 @@ result<merge_plans> merge_plans::from_service(const service& definition, conflic
     if (!plan) return plan.error();
     if (kind.merge && wrap) plan->custom_merge = wrap(kind);
     plan->needs_siblings = built.exposes_siblings() && lacks_conflict_rule(definition, kind);
-    plan->is_only_kind = std::ranges::count_if(definition.kinds().all(), is_stored) == 1;
     trivial = trivial && plan->is_trivial();
     plans.push_back({kind.prefix(), std::move(*plan)});
   }

@@ -69,8 +69,6 @@ struct merge_plan {
   keyed_merger custom_merge = nullptr;
   /// True if only record::siblings() resolves the conflicts, so that a reader must call it.
   bool needs_siblings = false;
-  /// True if the service stores no other kind, so that a handler sees each record that it scans.
-  bool is_only_kind = false;
 
   /// Returns true if plain last-write-wins on the whole record is sufficient.
   bool is_trivial() const {

@@ -177,14 +177,12 @@ std::uint32_t request_view::scan(std::uint32_t first_slot, scan_budget& budget,
   if (!write_set_.is_cleared())
     next = records_.scan(first_slot, budget, [&](std::string_view key, record_store::winner found) {
       if (write_set_.find(key) != nullptr) return;
-      if (budget.skips_merges() && found.form == record_form::siblings && found.value) {
-        const auto* plan = plans_.find(key);
-        if (plan != nullptr && plan->custom_merge) return visit(key, *found.value);
-      } else if (found.form == record_form::siblings) {
+      const auto* plan = found.form == record_form::siblings ? plans_.find(key) : nullptr;
+      if (plan != nullptr && !budget.reads_value_of(key)) {
+        if (plan->custom_merge && found.value) return visit(key, *found.value);
+      } else if (plan != nullptr && plan->needs_siblings) {
         // The handler sees only the newest version, as after get(). See check_siblings_were_read().
-        const auto* plan = plans_.find(key);
-        if (plan != nullptr && plan->needs_siblings && plan->is_only_kind)
-          read_bases_.try_emplace(std::string{key}, read_base{found.id});
+        read_bases_.try_emplace(std::string{key}, read_base{found.id});
       }
       visit_stored(key, std::move(found), visit);
     });

@@ -169,6 +169,33 @@ TEST(LeaderLeaderMerging, AScanThatShowsOnlyTheNewestSiblingIsRejected) {
   EXPECT_TRUE(add(cluster, "c", "careful").wait().done());
 }
 
+TEST(LeaderLeaderMerging, OnlyAScanOfTheKindThatHasSiblingsIsRejected) {
+  const auto two_kinds = [] {
+    service s{"counter"};
+    s.kind<counter::Total>("totals");
+    s.on<counter::Add, counter::Total>(
+        [](records<counter::Add>& all, counter::Add::Reader add, counter::Total::Builder reply) {
+          if (add.getName() == "x") return all["x"].reset().setAmount(add.getAmount());
+          if (add.getName() == "count") return reply.setValue(std::int64_t(all.size()));
+          (void)all.scan(0, [](std::string_view, auto) {});
+        });
+    s.on<counter::Get, counter::Total>(
+        [](records<counter::Total>& all, counter::Get::Reader, counter::Total::Builder reply) {
+          (void)all.scan(0, [](std::string_view, auto) {});
+          reply.setValue(7);
+        });
+    return s;
+  };
+  auto options = leaders(3, test_seed());
+  options.conflicts = conflict_policy::siblings;
+  simulated_cluster cluster{options, two_kinds};
+  write_at_both_sides(cluster);
+  EXPECT_THAT(add(cluster, "c", "scan").wait().error_message(),
+              testing::HasSubstr("call siblings()"));
+  EXPECT_TRUE(add(cluster, "c", "count").wait().done());
+  EXPECT_EQ(value_at(cluster, "c", "x"), 7);
+}
+
 TEST(LeaderLeaderMerging, ServiceMergeFunctionCombinesAllSiblings) {
   const auto merged = [] {
     auto s = digits();

@@ -28,8 +28,9 @@ LOCAL_ACTIONS = {"run", "cluster", "certs init", "certs node", "certs user", "op
 SCRIPTS = [
     [("status", 0, "degraded"), ("init", 0, "exists"), ("recover --lost b,c --yes", 1, "nothing was changed")],
     [("nodes list", 0, "controller"), ("nodes list --json", 0, "controller")],
-    [("nodes pause", 0, "paused"), ("nodes cancel", 0, "cancelled"), ("nodes resume", 0, "continue")],
-    [("nodes revoke nobody", 2, "nobody"), ("nodes token --list", 0, "EXPIRES"), ("nodes token --revoke-all", 0, "")],
+    [("nodes pause", 0, "paused"), ("nodes cancel", 0, "cancelled"), ("nodes resume", 0, "continue"),
+     ("nodes token --revoke-all", 1, "is committed")],
+    [("nodes revoke nobody", 2, "nobody"), ("nodes token --list", 0, "EXPIRES")],
     [("settings show", 0, "[service.orders]"), ("settings apply", 0, ""),
      ("services delete orders --yes", 1, "was not deleted")],
     [("users list", 0, "ann"), ("users export", 0, "ann")],

@@ -294,6 +294,18 @@ TEST_F(Revocation, CutsOffAStolenNodeThatCannotBeRemovedYet) {
   EXPECT_TRUE(prints("status", "healthy: all 3 nodes"));
 }
 
+TEST_F(Revocation, FailsWhileANodeStillGrantsTheFormerRights) {
+  cluster.join("d", "a", token());
+  ASSERT_TRUE(prints("status", "healthy: all 4 nodes"));
+  stop("c");
+  edit("[cluster]\n", "[cluster]\nhttp_hosts = [\"kv.example\"]\n");
+  for (const auto* words : {"settings apply", "nodes token --revoke-all", "nodes revoke d"}) {
+    const auto ran = cluster.operate(words);
+    EXPECT_EQ(ran.code, 1) << words;
+    EXPECT_THAT(ran.output, HasSubstr("committed, but not confirmed by c"));
+  }
+}
+
 TEST_F(Revocation, CoversACertificateThatWasRenewedWhileTheNodeWasDown) {
   stop("c");
   const auto files = cluster.authority.issue_node("c");

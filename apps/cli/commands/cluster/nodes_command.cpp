@@ -308,8 +308,9 @@ int change_membership(const cluster_config& config, const nodes_options& options
     return report_failure(parsed.error().text);
   auto behind = read_names(reply.asReader().getBehind());
   std::erase(behind, options.name);
-  warn_of_nodes_behind(behind);
   if (options.action == "revoke") {
+    if (const auto confirmed = require_confirmation(behind); !confirmed)
+      return report_failure(confirmed.error().text);
     print_line(
         "the keys of {0} are revoked; next, stop {0}, which may still serve its old users, and "
         "remove "
@@ -317,6 +318,7 @@ int change_membership(const cluster_config& config, const nodes_options& options
         options.name);
     return exit_ok;
   }
+  warn_of_nodes_behind(behind);
   if (options.action == "undrain") {
     print_line("{} is active, and receives replicas again; follow the moves with: nodes list",
                options.name);

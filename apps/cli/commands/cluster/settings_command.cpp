@@ -181,28 +181,30 @@ text_store cluster_store(const discovered_cluster& found, store_options options)
       if (codes_in(*response).code == to_string(code)) return failure{code, text};
     return failure{errc::invalid_input, text};
   };
-  const auto version = std::make_shared<std::uint64_t>();
-  const auto load = [call, path, version]() -> result<std::string> {
+  const auto loaded = std::make_shared<versioned_text>();
+  const auto load = [call, path, loaded]() -> result<std::string> {
     capnp::MallocMessageBuilder arena;
     auto reply = arena.initRoot<message::SharedText>();
     if (const auto called = call({"GET", path, ""}, reply); !called) return called.error();
-    *version = reply.getVersion();
-    return std::string{reply.getText().cStr()};
+    *loaded = {reply.getText().cStr(), reply.getVersion()};
+    return loaded->text;
   };
-  const auto save = [call, path, version, options](const std::string& text) {
+  const auto save = [call, path, loaded, options](const std::string& text) {
     capnp::MallocMessageBuilder arena;
     auto reply = arena.initRoot<message::NodeCommandReply>();
     http_request request{"POST", path + (options.only_checks ? "/check" : ""),
                          make_json<message::SharedText>([&](auto out) {
                            out.setText(text);
-                           out.setVersion(*version);
+                           out.setVersion(loaded->version);
                          })};
     // This program has read the file, and may be newer than the nodes.
     if (!options.is_users) request.query.emplace("new_tables", "true");
     if (options.is_forced) request.query.emplace("force", "true");
     const auto called = call(request, reply);
     const auto behind = read_names(reply.asReader().getBehind());
-    if (called && options.withdraws_rights) return require_confirmation(behind);
+    const bool changes_access =
+        !options.is_users && access_rules_of(text) != access_rules_of(loaded->text);
+    if (called && (options.withdraws_rights || changes_access)) return require_confirmation(behind);
     warn_of_nodes_behind(behind);
     return called;
   };

@@ -46,9 +46,12 @@ status revoke_tokens(const cluster_config& cluster, const std::string& id) {
   auto reply = arena.initRoot<message::NodeCommandReply>();
   const auto called = call_tokens_api(
       cluster, {"POST", std::string{tokens_path} + "/" + id + "/revoke", ""}, reply);
-  warn_of_nodes_behind(read_names(reply.asReader().getBehind()));
-  if (called) print_line("revoked {}", id == "all" ? "all tokens" : "the token " + id);
-  return called;
+  if (!called) return called;
+
+  // A node that is behind would still show its view to the holder of the token.
+  const auto confirmed = require_confirmation(read_names(reply.asReader().getBehind()));
+  if (confirmed) print_line("revoked {}", id == "all" ? "all tokens" : "the token " + id);
+  return confirmed;
 }
 
 status print_new_token(const cluster_config& cluster, const token_options& options) {

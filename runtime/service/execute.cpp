@@ -279,9 +279,7 @@ void check_request(capnp::StructSchema schema, capnp::AnyStruct::Reader body, bo
   const auto fault = find_fault_of_request(schema, body);
   if (!fault) return;
   if (fault->what == request_fault::kind::unknown_field) throw unknown(fault->part);
-  throw inner_rejection{{message::Reason::MALFORMED,
-                         fault->part + " must be a finite number, because the field lacks the "
-                                       "annotation allowNonFinite of understudy/check.capnp"}};
+  throw inner_rejection{{message::Reason::MALFORMED, non_finite_text(fault->part)}};
 }
 
 std::string cut_rejection_text(std::string_view text, std::size_t size) {

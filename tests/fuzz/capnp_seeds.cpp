@@ -15,7 +15,7 @@ int main(int argc, char** argv) {
        })
     for (const unsigned segment_words : {1024u, 1u}) {  // Small segments need far pointers.
       capnp::MallocMessageBuilder memory{segment_words, capnp::AllocationStrategy::FIXED_SIZE};
-      if (!understudy::from_json(json, memory.initRoot<json_test::Everything>())) return 1;
+      if (!understudy::from_json_body(json, memory.initRoot<json_test::Everything>())) return 1;
       const auto words = capnp::messageToFlatArray(memory);
       seeds.write("capnp-" + std::to_string(number++),
                   std::as_bytes(std::span{words.begin(), words.size()}));

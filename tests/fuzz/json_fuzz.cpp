@@ -103,7 +103,7 @@ void check_as_request(std::string_view text) {
   KJ_ASSERT(!!us::json_document::parse(text, 32) == is_valid);
   capnp::MallocMessageBuilder memory;
   auto request = memory.initRoot<Everything>();
-  if (!us::from_json(text, request)) return;
+  if (!us::from_json(text, request, us::unknown_fields::reject)) return;
   KJ_ASSERT(is_valid && !reference->has_repeated_name);
   KJ_ASSERT(shows_struct(request.asReader(), reference->root));
   check_round_trip(request);

@@ -421,8 +421,9 @@ class operator_call {
     if (!is_valid_id)
       throw rejected{"id: must have 1 to 64 lowercase letters, digits, '-' and '_'"};
     capnp::MallocMessageBuilder body;
-    const auto parsed =
-        from_json_body(call_.request.body, body.initRoot<capnp::DynamicStruct>(handler->request));
+    auto fields = body.initRoot<capnp::DynamicStruct>(handler->request);
+    auto parsed = from_json_body(call_.request.body, fields);
+    if (parsed) parsed = check_numbers(fields.asReader());
     if (!parsed) throw rejected{parsed.error().text};
 
     const auto key = key_parameter("key");

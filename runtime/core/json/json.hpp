@@ -45,7 +45,7 @@ std::string to_json(std::string_view text);
 /// of a request: 32 levels of nesting, and 8 MiB of structs.
 enum class unknown_fields { reject, skip };
 
-/// Like the public from_json(), which uses `reject`.
+/// Like the public from_json(), which uses `reject`, but accepts any number.
 status from_json(std::string_view text, capnp::DynamicStruct::Builder out, unknown_fields unknown);
 
 /// Returns the document in the response body `text`, or an empty Reader if there is none.
@@ -59,7 +59,10 @@ typename Document::Reader read_json(std::string_view text, capnp::MessageBuilder
 /// exception that the service's key function throws for `request`.
 status check_key_fields(const service::request_type& type, capnp::AnyPointer::Reader request,
                         const std::function<bool(const capnp::StructSchema::Field&)>& is_given);
-/// Like from_json(), for the body of a request. An empty body fails, unless `out` has no fields.
+/// Fails if a struct that came from JSON has NaN or an infinity that its schema does not allow.
+status check_numbers(capnp::DynamicStruct::Reader request);
+/// Like from_json(), for the body of a request, whose receiver checks the numbers. An empty body
+/// fails, unless `out` has no fields.
 status from_json_body(std::string_view body, capnp::DynamicStruct::Builder out);
 /// Parses a request of `type` into the root of `out`, with from_json() and check_key_fields().
 status request_from_json(std::string_view text, const service::request_type& type,

@@ -12,6 +12,7 @@
 #include "runtime/core/json/json_document.hpp"
 #include "runtime/core/json/json_format.hpp"
 #include "runtime/core/printable.hpp"
+#include "runtime/core/records/unknown_fields.hpp"
 
 #include <fmt/format.h>
 #include <kj/encoding.h>
@@ -428,11 +429,19 @@ status from_json(std::string_view text, capnp::DynamicStruct::Builder out, unkno
 }
 
 status from_json(std::string_view text, capnp::DynamicStruct::Builder out) {
-  return from_json(text, out, unknown_fields::reject);
+  if (auto decoded = from_json(text, out, unknown_fields::reject); !decoded) return decoded;
+  return check_numbers(out.asReader());
+}
+
+status check_numbers(capnp::DynamicStruct::Reader request) {
+  // The decoder has refused unknown fields, so a fault is a number.
+  const auto fault = find_fault_of_request(request.getSchema(), request.as<capnp::AnyStruct>());
+  if (fault) return failure{errc::invalid_input, non_finite_text(fault->part)};
+  return done{};
 }
 
 status from_json_body(std::string_view body, capnp::DynamicStruct::Builder out) {
-  if (!body.empty()) return from_json(body, out);
+  if (!body.empty()) return from_json(body, out, unknown_fields::reject);
   const auto schema = out.getSchema();
   if (schema.getFields().size() == 0) return done{};
   return failure{errc::invalid_input, std::string{"the body is missing; send the fields of "} +

@@ -491,6 +491,12 @@ std::optional<request_fault> find_fault_of_request(capnp::StructSchema schema,
   return checker.take_finding();
 }
 
+std::string non_finite_text(const std::string& field) {
+  return field +
+         " must be a finite number, because the field lacks the annotation allowNonFinite of "
+         "understudy/check.capnp";
+}
+
 std::optional<std::string> find_dropped_field(capnp::StructSchema schema,
                                               capnp::AnyPointer::Reader stored,
                                               capnp::AnyPointer::Reader written) {

@@ -40,6 +40,9 @@ struct request_fault {
 std::optional<request_fault> find_fault_of_request(capnp::StructSchema schema,
                                                    capnp::AnyStruct::Reader body);
 
+/// Returns the sentence for the client whose request has NaN or an infinity in `field`.
+std::string non_finite_text(const std::string& field);
+
 /// Describes, like find_unknown_field(), an unknown part of `stored` that is lost because `written`
 /// has a new struct in its place. Removing a whole struct or an element of a list is no such loss.
 /// Either value may be null.

@@ -26,8 +26,9 @@ std::string to_json(capnp::DynamicStruct::Reader value);
 
 /// Parses the JSON object `text` into `out`, which is the Builder of a newly initialized struct.
 /// @returns errc::invalid_input with one line for the client if `text` is malformed, has a member
-///   that the struct lacks, or exceeds the limits of a request: 32 levels of nesting, and 8 MiB of
-///   structs. `out` may then be partly written.
+///   that the struct lacks, has NaN or an infinity in a field without `$Check.allowNonFinite`, or
+///   exceeds the limits of a request: 32 levels of nesting, and 8 MiB of structs. `out` may then be
+///   partly written.
 status from_json(std::string_view text, capnp::DynamicStruct::Builder out);
 
 }  // namespace understudy

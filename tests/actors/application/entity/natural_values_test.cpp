@@ -1,6 +1,7 @@
 // Tests that natural code keeps its values, and that what it writes can be read and loses nothing.
 #include <understudy/alone.hpp>
 #include <understudy/entity.hpp>
+#include <understudy/json.hpp>
 #include <understudy/testing.hpp>
 
 #include <gmock/gmock.h>
@@ -163,6 +164,17 @@ TEST(NaturalCode, GetsOnlyFiniteNumbersUnlessTheFieldAllowsOthers) {
               in.setLimit(infinity);
             }),
             "");
+}
+
+TEST(NaturalCode, ParsesOnlyFiniteNumbersUnlessTheFieldAllowsOthers) {
+  const auto error_of = [](std::string_view json) {
+    capnp::MallocMessageBuilder memory;
+    const auto parsed = us::from_json(json, memory.initRoot<Measure>());
+    return parsed ? "" : parsed.error().text;
+  };
+  EXPECT_THAT(error_of(R"({"amount":"NaN"})"), HasSubstr("Measure.amount must be a finite number"));
+  EXPECT_THAT(error_of(R"({"inner":{"samples":[1,"-Infinity"]}})"), HasSubstr("Measure.samples"));
+  EXPECT_EQ(error_of(R"({"amount":1e308,"limit":"Infinity"})"), "");
 }
 
 struct thread : us::entity<Comment> {

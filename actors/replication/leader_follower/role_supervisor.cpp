@@ -35,20 +35,6 @@ namespace {
 /// The most epochs that the first election after a start skips. Serves as a bit mask.
 constexpr std::uint64_t epochs_skipped_max = 1023;
 
-/// Returns why the program would miss a record that the replica has received, or an empty string.
-/// Reads one chunk of a scan, which is a random sample, because the order is that of the hashes.
-std::string check_received_keys(const node_context& node, const group& spec,
-                                const replica_store& store) {
-  const auto check = node.key_checks.find(spec.service.name());
-  if (check == node.key_checks.end()) return {};
-  std::string problem;
-  scan_budget budget;
-  store.state->scan(0, budget, [&](std::string_view key, std::string_view) {
-    if (problem.empty()) problem = check->second(spec.partition, key);
-  });
-  return problem;
-}
-
 }  // namespace
 
 caf::actor spawn_replica(caf::actor_system& system, const node_ptr& node, group spec) {
@@ -126,8 +112,9 @@ void role_supervisor::on_role_exited(role_ended ended) {
 
   // A leader with another partition_by() would answer that stored records are missing.
   if (ended.next == role::leader) {
-    if (const auto problem = check_received_keys(node(), *group_, **ended.store);
-        !problem.empty()) {
+    const auto problem = check_received_keys(node().key_checks, group_->service.name(),
+                                             group_->partition, *(*ended.store)->state);
+    if (!problem.empty()) {
       post(node().registry->find(data_directory_monitor_key()), key_check_failed{problem});
       return fail(problem);
     }

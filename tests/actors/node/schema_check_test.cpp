@@ -465,6 +465,8 @@ us::app basket_app(bool groups_carts) {
   return {.name = "shop", .services = {store}, .version = groups_carts ? "2" : "1"};
 }
 
+class ChangedPartitioningOnAnEmptyDisk : public testing::TestWithParam<us::replication_pattern> {};
+
 class ChangedPartitioning : public testing::TestWithParam<us::replication_pattern> {
  protected:
   void SetUp() override {
@@ -523,8 +525,9 @@ TEST_P(ChangedPartitioning, IsRefusedForATimerUnlessTheOperatorAcceptsTheLoss) {
   EXPECT_EQ(refusal_of(true), "");
 }
 
-TEST(ChangedPartitioningOnAnEmptyDisk, EndsTheNodeBeforeItLeads) {
-  const us::cluster_options options{.nodes = 3, .seed = us::test_seed(), .partitions = 2};
+TEST_P(ChangedPartitioningOnAnEmptyDisk, EndsTheNodeBeforeItServes) {
+  const us::cluster_options options{
+      .nodes = 3, .seed = us::test_seed(), .partitions = 2, .replication = GetParam()};
   us::simulated_cluster cluster{options, basket_app(false)};
   cluster.allow_failure("partition_by()");
   ASSERT_TRUE(cluster.wait_for_leader());
@@ -542,16 +545,18 @@ TEST(ChangedPartitioningOnAnEmptyDisk, EndsTheNodeBeforeItLeads) {
   node.restart_empty();
   for (int attempt = 0; attempt < 30 && node.running(); ++attempt) {
     cluster.advance(500ms);
-    cluster.request_leadership_transfer("c", partition);
+    if (GetParam() == us::replication_pattern::leader_follower)
+      cluster.request_leadership_transfer("c", partition);
   }
   ASSERT_FALSE(node.running());
   EXPECT_THAT(node.exit_message(), HasSubstr("stores basket[" + key + "]"));
 }
 
-INSTANTIATE_TEST_SUITE_P(, ChangedPartitioning,
-                         testing::Values(us::replication_pattern::leader_follower,
-                                         us::replication_pattern::leader_leader,
-                                         us::replication_pattern::leaderless));
+const auto all_patterns =
+    testing::Values(us::replication_pattern::leader_follower,
+                    us::replication_pattern::leader_leader, us::replication_pattern::leaderless);
+INSTANTIATE_TEST_SUITE_P(, ChangedPartitioning, all_patterns);
+INSTANTIATE_TEST_SUITE_P(, ChangedPartitioningOnAnEmptyDisk, all_patterns);
 
 }  // namespace
 }  // namespace versions::schema_check

@@ -60,6 +60,14 @@ struct Heartbeat {
   unheardBy @7 :List(UInt64);  # The nodes whose heartbeats list the sender in `unheard`.
   times @8 :Times;
   addresses @9 :List(AddressReport);  # The services whose addresses the sender is not fit to hold.
+  backlogs @10 :List(BacklogReport);  # Absent unless the sender knows of a full backlog on any node.
+
+  struct BacklogReport {
+    # See runtime/node/cluster/backlog_table.hpp.
+    service @0 :Text;
+    isFull @1 :Bool;
+    fedServices @2 :List(Text);
+  }
 
   struct AddressReport {
     # See runtime/node/cluster/address_table.hpp.

@@ -17,6 +17,7 @@
 #include "actors/heartbeat/clock_skew_monitor.hpp"
 #include "actors/heartbeat/phi_accrual.hpp"
 #include "actors/heartbeat/speed_monitor.hpp"
+#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/node_discovered.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"
@@ -499,6 +500,32 @@ address_table::node_reports read_address_reports(message::Heartbeat::Reader hear
   return reports;
 }
 
+void write_backlog_report(const backlog_table::node_report& report,
+                          message::Heartbeat::Builder out) {
+  auto list = out.initBacklogs(static_cast<unsigned>(report.size()));
+  for (unsigned i = 0; const auto& [service, backlog] : report) {
+    auto listed = list[i++];
+    listed.setService(service);
+    listed.setIsFull(backlog.is_full);
+    auto fed = listed.initFedServices(static_cast<unsigned>(backlog.fed_services.size()));
+    for (unsigned k = 0; const auto& each : backlog.fed_services) fed.set(k++, each);
+  }
+}
+
+/// Reads a peer's report. Unknown services are dropped, to bound the memory.
+backlog_table::node_report read_backlog_report(message::Heartbeat::Reader heartbeat,
+                                               const cluster_view& view) {
+  backlog_table::node_report report;
+  for (const auto each : heartbeat.getBacklogs()) {
+    if (!view.placements.contains(each.getService().cStr())) continue;
+    auto& backlog = report[each.getService().cStr()];
+    backlog.is_full = each.getIsFull();
+    for (const auto fed : each.getFedServices())
+      if (view.placements.contains(fed.cStr())) backlog.fed_services.emplace(fed.cStr());
+  }
+  return report;
+}
+
 void write_memory_report(const memory_report& report, message::Heartbeat::Builder out) {
   auto memory = out.initMemory();
   memory.setLimitBytes(report.limit);
@@ -528,6 +555,8 @@ void heartbeat_monitor::send_heartbeats() {
   const auto deaf = node().observed->links.reporters_deaf_to(node().id);
   const auto report = node().memory->report_for_peers(node().cluster_time_ms());
   const auto addresses = node().observed->address_reports.all_of(node().id);
+  const auto backlogs = node().entity_host->report_backlogs();
+  node().observed->backlogs.replace(node().id, backlogs);
 
   const auto fill = [&](node_id to, message::Heartbeat::Builder builder) {
     builder.setSequence(sequence_);
@@ -552,6 +581,7 @@ void heartbeat_monitor::send_heartbeats() {
     // The node's virtual addresses and its memory.
     write_address_reports(addresses, builder);
     if (node().memory->is_limited()) write_memory_report(report, builder);
+    if (node().observed->backlogs.has_full_service()) write_backlog_report(backlogs, builder);
   };
 
   // Each peer's monitor is registered under the same key as this one.
@@ -598,6 +628,7 @@ void heartbeat_monitor::record_reports(const monitored_node& target,
   // Record the sender's virtual addresses, and the space that it has left on disk and in memory.
   node().observed->address_reports.replace(target.identity.id,
                                            read_address_reports(heartbeat, *view_));
+  node().observed->backlogs.replace(target.identity.id, read_backlog_report(heartbeat, *view_));
   node().disk_space->on_peer_report(target.identity.id, heartbeat.getDiskRoom());
   if (heartbeat.hasMemory())
     node().memory->on_peer_report(target.identity.id, target.identity.name,
@@ -607,6 +638,7 @@ void heartbeat_monitor::record_reports(const monitored_node& target,
 void heartbeat_monitor::forget_reports(node_id of) {
   node().observed->links.forget(of);
   node().observed->address_reports.replace(of, {});
+  node().observed->backlogs.replace(of, {});
   node().disk_space->forget_peer(of);
 }
 

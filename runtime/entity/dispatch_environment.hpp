@@ -103,10 +103,8 @@ class dispatch_environment {
                                 std::string_view /*entity*/) const {
     return true;
   }
-  /// Returns the name of entity_host::find_full_service_behind(), or an empty text.
-  virtual std::string_view find_full_service_behind(std::string_view /*service*/) const {
-    return {};
-  }
+  /// See backlog_table::find_full_service_behind().
+  virtual std::string find_full_service_behind(std::string_view /*service*/) const { return {}; }
   /// See flow_admission.
   virtual bool admits_request(const std::string& /*entity*/) const { return true; }
   virtual void count_opened_request(const std::string& /*entity*/) {}

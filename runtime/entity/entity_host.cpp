@@ -117,24 +117,18 @@ backlog_usage entity_host::usage_of_backlog(const hosted_service& owner,
   return held;
 }
 
-const hosted_service* entity_host::find_full_service_behind(const hosted_service& source) const {
+backlog_table::node_report entity_host::report_backlogs() const {
   std::uint64_t of_node = 0;
   for (const auto& each : services_) of_node += each.index.backlog_memory();
-  const auto is_full = [&](const hosted_service& each) {
-    const auto of_service = each.index.backlog_memory();
-    return !has_backlog_room(backlog_share_, {std::max(of_node, of_service), of_service});
-  };
-  if (std::ranges::none_of(services_, is_full)) return nullptr;
 
-  // A breadth-first search. The list grows during the loop.
-  std::vector<const hosted_service*> reached{&source};
-  for (std::size_t i = 0; i < reached.size(); ++i) {
-    if (is_full(*reached[i])) return reached[i];
-    for (const auto& next : services_)
-      if (reached[i]->index.feeds(next.name()) && std::ranges::count(reached, &next) == 0)
-        reached.push_back(&next);
+  backlog_table::node_report report;
+  for (const auto& each : services_) {
+    const auto of_service = each.index.backlog_memory();
+    const backlog_usage held{std::max(of_node, of_service), of_service};
+    service_backlog backlog{!has_backlog_room(backlog_share_, held), each.index.fed_services()};
+    if (backlog.is_full || !backlog.fed_services.empty()) report[each.name()] = std::move(backlog);
   }
-  return nullptr;
+  return report;
 }
 
 commit_hook entity_host::commit_observer(std::string_view service) const {

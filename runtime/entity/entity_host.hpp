@@ -9,6 +9,7 @@
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/entity/dispatch_environment.hpp"
 #include "runtime/entity/work/work_index.hpp"
+#include "runtime/node/cluster/backlog_table.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 
 #include <algorithm>
@@ -149,9 +150,8 @@ class entity_host {
   /// backlog_ledger::usage().
   backlog_usage usage_of_backlog(const hosted_service& owner, std::string_view destination,
                                  std::string_view entity) const;
-  /// Returns a service whose backlogs have no room, and which a chain of messages from `source` may
-  /// reach. Returns null if there is none.
-  const hosted_service* find_full_service_behind(const hosted_service& source) const;
+  /// Returns this node's part of the backlog_table.
+  backlog_table::node_report report_backlogs() const;
 
   handler_reports& reports() const { return reports_; }
   /// Returns the innermost speculation of the event loop, or null.

@@ -157,9 +157,8 @@ bool node_environment::has_backlog_room(std::string_view service, std::string_vi
   return entities::has_backlog_room(host_.backlog_share(), held);
 }
 
-std::string_view node_environment::find_full_service_behind(std::string_view service) const {
-  const auto* full = host_.find_full_service_behind(*host_.find_service(service));
-  return full != nullptr ? std::string_view{full->name()} : std::string_view{};
+std::string node_environment::find_full_service_behind(std::string_view service) const {
+  return host_.node().observed->backlogs.find_full_service_behind(service);
 }
 
 bool node_environment::admits_request(const std::string& entity) const {

@@ -12,6 +12,7 @@
 #include "runtime/core/config/timing.hpp"
 #include "runtime/node/actor_registry.hpp"
 #include "runtime/node/cluster/address_table.hpp"
+#include "runtime/node/cluster/backlog_table.hpp"
 #include "runtime/node/cluster/cluster_identity.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/node/cluster/distrusted_addresses.hpp"
@@ -62,6 +63,7 @@ struct node_observations {
   link_table links;               ///< The cut links between running nodes. Only for the event loop.
   speed_table speeds;             ///< The round trips and sync times of the nodes.
   address_table address_reports;  ///< The fitness for virtual addresses. Only for the event loop.
+  backlog_table backlogs;         ///< The services whose backlogs are full.
   request_failures failures;  ///< The recent failures of the requests that entered at this node.
   wall_clocks clocks;         ///< The estimates of the other nodes' wall clocks.
   instance_table instances;   ///< The instances of the actors that run on each node.

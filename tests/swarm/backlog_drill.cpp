@@ -115,8 +115,11 @@ class drill {
     }
     auto problem = find_overdraft();
     if (problem.empty()) problem = find_stopped<bystander>(working_, /*count=*/2);
-    // Two messages ahead, nothing shows which calls will add to the backlog behind a bad row.
-    const bool shows_culprit = plan_.has_bad_row && plan_.route != Ship::Route::OTHER_SERVICES;
+    // Only a node with the receiver's replica sees which calls add to the backlog behind a bad row.
+    const bool is_receiver_elsewhere =
+        plan_.route == Ship::Route::OTHER_SERVICES ||
+        (plan_.route == Ship::Route::MESSAGE && plan_.is_spread && plan_.partitions > 1);
+    const bool shows_culprit = plan_.has_bad_row && !is_receiver_elsewhere;
     if (problem.empty() && shows_culprit) problem = find_stopped<origin>(failing_, 20);
     return problem.empty() ? find_lasting_backlog() : problem;
   }
@@ -126,7 +129,10 @@ class drill {
     const auto configure = [](cluster_config& config) {
       for (auto& each : config.nodes) each.memory_max = memory_max;
     };
-    return {.seed = plan.seed, .partitions = plan.partitions, .configure = configure};
+    return {.seed = plan.seed,
+            .partitions = plan.partitions,
+            .replicas = plan.is_spread ? 1U : 0U,
+            .configure = configure};
   }
 
   app program() {
@@ -177,13 +183,15 @@ class drill {
 
   std::string find_overdraft() {
     const auto share = entities::backlog_share(memory_max);
+    std::uint64_t bytes_max = 0;
     for (const auto& name : cluster_.nodes()) {
       const auto held = outbox_of(name);
-      const auto bytes = held.bytes + held.dead_letters * row_bytes;
-      if (bytes > share)
-        return fmt::format("a backlog exceeds its share\n  {} of {} bytes", bytes, share);
-      if (bytes < share / 8) return fmt::format("a backlog is refused early\n  {} bytes", bytes);
+      bytes_max = std::max<std::uint64_t>(bytes_max, held.bytes + held.dead_letters * row_bytes);
     }
+    if (bytes_max > share)
+      return fmt::format("a backlog exceeds its share\n  {} of {} bytes", bytes_max, share);
+    if (bytes_max < share / 8)
+      return fmt::format("a backlog is refused early\n  {} bytes", bytes_max);
     return {};
   }
 
@@ -206,10 +214,13 @@ class drill {
     if (plan_.route == Ship::Route::DEAD_LETTER) return {};
     failing_ = {};
     const auto is_drained = [this] {
-      const auto held = outbox_of("a");
-      return held.messages + held.timers == 0;
+      return std::ranges::all_of(cluster_.nodes(), [this](const std::string& name) {
+        const auto held = outbox_of(name);
+        return held.messages + held.timers == 0;
+      });
     };
     if (!cluster_.advance_until(is_drained, 3min)) return "a backlog does not drain";
+    cluster_.advance(300ms);  // The next heartbeats report the room.
     const auto call = ship_by_route("hot");
     return call.done() ? "" : "a sender stays refused\n  " + call.error_message();
   }
@@ -232,13 +243,15 @@ backlog_plan draw_backlog_plan(choices& draw) {
                               route::OTHER_SERVICES},
                              0.8),
           .has_bad_row = draw.on("backlog.bad_row"),
-          .restarts = draw.on("backlog.restart", 0.3)};
+          .restarts = draw.on("backlog.restart", 0.3),
+          .is_spread = draw.on("backlog.spread", 0.3)};
 }
 
 std::string to_string(const backlog_plan& plan) {
-  return fmt::format("rows pile up behind {} by the route {}, with {} partitions{}",
+  return fmt::format("rows pile up behind {} by the route {}, with {} partitions{}{}",
                      plan.has_bad_row ? "a bad row" : "an outage", kj::str(plan.route).cStr(),
-                     plan.partitions, plan.restarts ? " and a restart" : "");
+                     plan.partitions, plan.is_spread ? " of one replica" : "",
+                     plan.restarts ? " and a restart" : "");
 }
 
 std::string find_spreading_backlog(const backlog_plan& plan) {

@@ -14,6 +14,7 @@ struct backlog_plan {
   Ship::Route route = Ship::Route::EFFECT;  ///< How a call causes a row.
   bool has_bad_row = false;                 ///< If true, only the rows of one entity fail.
   bool restarts = false;                    ///< True if all nodes restart with full outboxes.
+  bool is_spread = false;  ///< If true, each partition that exports has only one replica.
 };
 
 backlog_plan draw_backlog_plan(choices& draw);

@@ -13,6 +13,13 @@ TEST(Backlogs, BehindAnOutageStopNoOtherService) {
   }
 }
 
+TEST(Backlogs, StopTheCallsAtANodeThatHasNoReplicaOfThem) {
+  for (const std::uint64_t seed : {1, 2, 3}) {
+    const backlog_plan plan{.seed = seed, .route = Ship::Route::OTHER_SERVICES, .is_spread = true};
+    EXPECT_EQ(find_spreading_backlog(plan), "") << seed;
+  }
+}
+
 TEST(Backlogs, BehindABadRowStopNoOtherEntityAlsoAfterARestart) {
   for (const auto each : capnp::Schema::from<Ship::Route>().getEnumerants()) {
     const backlog_plan plan{.route = static_cast<Ship::Route>(each.getOrdinal()),

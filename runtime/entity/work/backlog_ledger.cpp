@@ -56,7 +56,7 @@ void backlog_ledger::update(std::uint32_t partition, const hidden_key& key,
   const stored_message work{*value};
   if (key.section == section::message && !is_answer(*work)) {
     const auto service = key.name.substr(0, key.name.find('/'));
-    if (!feeds(service)) fed_services_.emplace(service);
+    if (!fed_services_.contains(service)) fed_services_.emplace(service);
   }
 
   const auto added = charge_of(key, *work, value->size());

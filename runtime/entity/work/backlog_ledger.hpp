@@ -46,8 +46,8 @@ class backlog_ledger {
   /// Returns the usage of `destination` and of the entity with the owner_name() `entity`, as if the
   /// node had no other service.
   backlog_usage usage(std::string_view destination, std::string_view entity) const;
-  /// Returns true if this node has seen the service send a message, not an answer, to `service`.
-  bool feeds(std::string_view service) const { return fed_services_.contains(service); }
+  /// Returns the services to which this node has seen the service send a message, not an answer.
+  const std::set<std::string, std::less<>>& fed_services() const { return fed_services_; }
 
  private:
   /// What one record has added. The commit hook does not report the value of an erased record.

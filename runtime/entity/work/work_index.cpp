@@ -456,9 +456,9 @@ backlog_usage work_index::usage_of_backlog(std::string_view destination,
   return backlogs_.usage(destination, entity);
 }
 
-bool work_index::feeds(std::string_view service) const {
+std::set<std::string> work_index::fed_services() const {
   const std::lock_guard lock{mutex_};
-  return backlogs_.feeds(service);
+  return {backlogs_.fed_services().begin(), backlogs_.fed_services().end()};
 }
 
 std::uint64_t work_index::aside_bytes(std::uint32_t partition) const {

@@ -100,6 +100,7 @@ fuzz_target(tls
 fuzz_target(json
             SOURCES tests/fuzz/json_fuzz.cpp tests/fuzz/reference_json.cpp LINK us_runtime test_schemas
             PRODUCT runtime/core/json/json_decoder.cpp runtime/core/json/json_document.cpp runtime/core/json/json_encoder.cpp
+                    runtime/core/records/unknown_fields.cpp
             SCHEMAS tests/runtime/core/json/json_test
             LIBRARIES -lcapnp -lkj -lfmt)
 fuzz_target(capnp
@@ -113,6 +114,7 @@ fuzz_target(http
             SOURCES tests/fuzz/http_fuzz.cpp LINK us_live
             PRODUCT runtime/live/net/http/request_parser.cpp runtime/core/transport/message.cpp runtime/core/transport/kj_support.cpp
                     runtime/core/json/json_decoder.cpp runtime/core/json/json_document.cpp runtime/core/json/json_encoder.cpp
+                    runtime/core/records/unknown_fields.cpp
             SCHEMAS messages/http
             LIBRARIES -lcapnp -lkj-http -lkj-async -lkj -lfmt)
 fuzz_target(dns

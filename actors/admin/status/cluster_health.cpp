@@ -89,16 +89,6 @@ std::vector<node_health> assess_nodes(const cluster_layout& layout,
   return nodes;
 }
 
-/// Returns true if the cluster has revoked the keys of `node`, and accepts no newer key of it.
-bool is_revoked(const cluster_view& view, const peer& node) {
-  const auto prefix = node_certificate_name("", node.name);
-  const auto revoked = view.revoked_names.lower_bound(prefix);
-  const bool has_revoked_name =
-      revoked != view.revoked_names.end() && revoked->first.starts_with(prefix);
-  if (!has_revoked_name || !node.file_keys.empty()) return false;
-  return node.key_hash.empty() || !view.accepts_key(node.key_hash, false);
-}
-
 /// Explains why nodes are absent, by the errors with which their peers have failed to dial them,
 /// and by what the view says about them. Such an error replaces that of the query for the report,
 /// because it concerns the links between the nodes themselves.
@@ -117,7 +107,7 @@ void explain_absences(const cluster_view& view, std::vector<node_health>& nodes)
   for (auto& node : nodes) {
     const auto* known = view.find(node_id_of(node.name));
     node.is_in_cluster = known != nullptr || view.generation() == 0 || view.nodes.empty();
-    node.is_revoked = known != nullptr && is_revoked(view, *known);
+    node.is_revoked = known != nullptr && view.is_revoked(*known);
     if (node.is_revoked) node.error = "its keys are revoked";
   }
 }

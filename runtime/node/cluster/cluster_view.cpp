@@ -67,6 +67,14 @@ bool cluster_view::is_dropped(std::string_view group) const {
   return std::ranges::any_of(nodes, is_active) && std::ranges::none_of(nodes, runs_group);
 }
 
+bool cluster_view::is_revoked(const peer& node) const {
+  const auto prefix = node_certificate_name("", node.name);
+  const auto revoked = revoked_names.lower_bound(prefix);
+  const bool is_named = revoked != revoked_names.end() && revoked->first.starts_with(prefix);
+  if (!is_named || !node.file_keys.empty()) return false;
+  return node.key_hash.empty() || !accepts_key(node.key_hash, /*is_from_cluster=*/false);
+}
+
 bool cluster_view::has_revoked_name(const std::vector<std::string>& names,
                                     const std::string& key_hash, std::int64_t issued_ms) const {
   // A key that a current node uses is never revoked by its name.
@@ -98,6 +106,7 @@ std::vector<std::string> view_cell::nodes_behind(std::uint64_t version, node_id 
   const std::lock_guard lock{mutex_};
   std::vector<std::string> names;
   for (const auto& each : current_->nodes) {
+    if (current_->is_revoked(each)) continue;  // It can never confirm a change.
     // A peer that has sent no heartbeat yet counts as having no view.
     std::uint64_t known = 0;
     if (each.id == self)

@@ -288,6 +288,8 @@ struct cluster_view {
   /// has received its certificate before its join.
   bool has_revoked_name(const std::vector<std::string>& names, const std::string& key_hash,
                         std::int64_t issued_ms) const;
+  /// Returns true if the cluster has revoked the keys of `node`, and accepts no newer key of it.
+  bool is_revoked(const peer& node) const;
   std::uint32_t generation() const { return static_cast<std::uint32_t>(version >> 48); }
 
   /// Throws invariant_violation if the view is inconsistent.

@@ -288,6 +288,7 @@ TEST_F(Revocation, CutsOffAStolenNodeThatCannotBeRemovedYet) {
   auto options = token();
   options.insert(options.end(), {"--join", "127.0.0.1:" + std::to_string(cluster.link_port("c"))});
   EXPECT_THAT(failed_join("d", options), HasSubstr("the peer's key was revoked"));
+  EXPECT_EQ(cluster.operate("nodes token --revoke-all").code, 0) << "c can never confirm it";
   wipe("c");
   cluster.authority.issue_node("c");
   cluster.start("c");

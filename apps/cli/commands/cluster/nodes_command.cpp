@@ -309,14 +309,13 @@ int change_membership(const cluster_config& config, const nodes_options& options
   auto behind = read_names(reply.asReader().getBehind());
   std::erase(behind, options.name);
   if (options.action == "revoke") {
-    if (const auto confirmed = require_confirmation(behind); !confirmed)
-      return report_failure(confirmed.error().text);
     print_line(
         "the keys of {0} are revoked; next, stop {0}, which may still serve its old users, and "
         "remove "
         "it, or replace it with a new certificate",
         options.name);
-    return exit_ok;
+    const auto confirmed = require_confirmation(behind);
+    return confirmed ? exit_ok : report_failure(confirmed.error().text);
   }
   warn_of_nodes_behind(behind);
   if (options.action == "undrain") {

@@ -297,7 +297,6 @@ struct ClusterCommandReply {
 }
 
 struct SettingsProblem {}    # The sender cannot use its file or the stored settings. Repeated each second.
-struct StillStarting {}      # The cluster cannot count on the sender yet. Repeated each second.
 
 struct JoinRequest {         # The first frame of a new node, in place of Hello.
   cluster @0 :Text;          # The expected name of the cluster, or empty.

@@ -61,6 +61,7 @@ struct Heartbeat {
   times @8 :Times;
   addresses @9 :List(AddressReport);  # The services whose addresses the sender is not fit to hold.
   backlogs @10 :List(BacklogReport);  # Absent unless the sender knows of a full backlog on any node.
+  isRestarting @11 :Bool;    # The sender is stopping, or has not caught up since its start.
 
   struct BacklogReport {
     # See runtime/node/cluster/backlog_table.hpp.

@@ -565,6 +565,7 @@ void heartbeat_monitor::send_heartbeats() {
     builder.setWallMillis(node().ports.clock->wall_ms());
     if (const auto view = node().view(); view->generation() > 0)
       builder.setViewVersion(view->version);
+    builder.setIsRestarting(node().observed->is_restarting);
     builder.setDiskRoom(node().disk_space->usage().room());
 
     // The links that do not work: the nodes that this node does not hear, and those that report
@@ -605,6 +606,8 @@ void heartbeat_monitor::record_reports(const monitored_node& target,
   // The times of another incarnation would spoil the measurements of the current one.
   if (heartbeat.getIncarnation() == target.incarnation)
     speed_monitor_.on_heartbeat(target.identity, heartbeat);
+
+  if (heartbeat.getIsRestarting()) node().observed->peer_away_at = now();
 
   // Record the sender's cut links. Keeping only members bounds the memory of a report.
   const auto members_of = [this](capnp::List<std::uint64_t>::Reader ids) {
@@ -652,7 +655,9 @@ std::vector<node_id> heartbeat_monitor::unheard_nodes() const {
 /// Updates the table of cut links, and tells the partition manager if the table has changed.
 void heartbeat_monitor::check_links(time_point time) {
   auto& links = node().observed->links;
-  links.record(node().id, unheard_nodes());
+  const auto unheard = unheard_nodes();
+  if (!unheard.empty()) node().observed->peer_away_at = time;
+  links.record(node().id, unheard);
   const auto patience = std::max<duration>(node().timing.heartbeat_timeout, first_contact_time);
   if (links.update(time, patience))
     post(node().registry->find(partition_manager_key()), conditions_changed{});

@@ -81,12 +81,14 @@ class settings_agent final : public node_actor {
 
   void on_exit() override {
     audit(audit_record::outcome::unknown);
+    node().observed->is_restarting = true;  // This is the first actor that a stop ends.
     node_actor::on_exit();
   }
 
  protected:
   caf::behavior make_behavior() override {
     register_as(settings_agent_key());
+    node().observed->is_restarting = true;
     post(node().registry->find(partition_manager_key()), watch_view{handle()});
     report_plan();
     watch_start();
@@ -94,10 +96,8 @@ class settings_agent final : public node_actor {
     tick();
     dispatch_table table{
         {on<message::SettingsProblem>([this](auto, const understudy::sender& from) {
-           if (node().view()->find(from.node) != nullptr) problems_heard_at_[from.node] = now();
-         }),
-         on<message::StillStarting>(
-             [this](auto, const understudy::sender&) { peer_away_at_ = now(); })}};
+          if (node().view()->find(from.node) != nullptr) problems_heard_at_[from.node] = now();
+        })}};
     return serve(std::move(table), {[this](const view_changed&) { check(); }});
   }
 
@@ -126,7 +126,8 @@ class settings_agent final : public node_actor {
   /// Takes snapshots until the start has succeeded, the replicas have caught up and the node's file
   /// is committed. An actor may begin to fail while the commit waits for a majority.
   void watch_start() {
-    if (has_started() && has_caught_up_ && settings().step != file_action::commit) return;
+    const bool has_caught_up = !node().observed->is_restarting;
+    if (has_started() && has_caught_up && settings().step != file_action::commit) return;
     // A start that takes long is no longer urgent, and a snapshot asks each replica.
     const bool is_urgent = now() - started_at_ < usual_start_time;
     after(is_urgent ? start_poll_interval : file_check_interval, [this] { watch_start(); });
@@ -166,7 +167,8 @@ class settings_agent final : public node_actor {
     if (has_started()) has_ever_started_ = true;
     if (progress_.state == phase::failing && !has_ever_started_) has_actor_failed_ = true;
     const bool has_come_to_end = has_started() || is_start_stuck();
-    if (has_come_to_end && !delays_any_quorum(snapshot, node().timing)) has_caught_up_ = true;
+    if (has_come_to_end && !delays_any_quorum(snapshot, node().timing))
+      node().observed->is_restarting = false;
     store_record();
     check();
   }
@@ -236,9 +238,7 @@ class settings_agent final : public node_actor {
   void tick() {
     check();
     check_stored_values();
-    if (has_problem_) tell_peers<message::SettingsProblem>();
-    // A node of release 0.1.0 would warn of an unknown message.
-    if (!has_caught_up_ && node().view()->is_upgraded) tell_peers<message::StillStarting>();
+    if (has_problem_) tell_peers_of_problem();
     after(file_check_interval, [this] { tick(); });
   }
 
@@ -399,13 +399,10 @@ class settings_agent final : public node_actor {
   ///
   /// One `settings apply` can ask all nodes to restart, which would stop the cluster if they did so
   /// at once. The nodes therefore take turns. This node first waits for `rounds` turns of all
-  /// nodes, and that wait begins anew while another node is away. A node is away until its replicas
-  /// have caught up, which on a slow disk takes longer than a turn.
+  /// nodes, and that wait begins anew while another node is away. A node is away from the beginning
+  /// of its stop until its replicas have caught up, which can take longer than a turn.
   bool has_turn_to_restart(const cluster_view& view, unsigned rounds) {
-    for (const auto& each : view.nodes)
-      if (each.id != node().id && !node().observed->links.is_running(each.id))
-        peer_away_at_ = now();
-    const bool is_any_away = now() - peer_away_at_ < report_lifetime;
+    const bool is_any_away = now() - node().observed->peer_away_at < report_lifetime;
     if (is_any_away || !restart_wanted_since_) restart_wanted_since_ = now();
     const auto position = std::ranges::find(view.nodes, node().id, &peer::id) - view.nodes.begin();
     const bool has_waited =
@@ -550,10 +547,10 @@ class settings_agent final : public node_actor {
     return has_other_machine;
   }
 
-  template <class Message>
-  void tell_peers() {
+  void tell_peers_of_problem() {
     for (const auto view = node().view(); const auto& each : view->nodes)
-      if (each.id != node().id) (void)send_frame<Message>({each.id, key()}, {}, [](auto) {});
+      if (each.id != node().id)
+        (void)send_frame<message::SettingsProblem>({each.id, key()}, {}, [](auto) {});
   }
 
   const std::vector<std::string> actors_;
@@ -562,7 +559,6 @@ class settings_agent final : public node_actor {
   start_progress progress_;
   time_point actors_due_since_ = now();  ///< Since when nothing keeps the actors from starting.
   bool has_ever_started_ = false;
-  bool has_caught_up_ = false;     ///< True once the other nodes may restart.
   bool has_actor_failed_ = false;  ///< True if an actor has kept failing during this start.
   start_record stored_record_ = plan().record;
   bool has_stored_settings_ = false;
@@ -578,7 +574,6 @@ class settings_agent final : public node_actor {
   bool is_sending_ = false;
   std::string action_;  ///< The change that the audit trail still lacks.
   std::optional<time_point> restart_wanted_since_;  ///< See has_turn_to_restart().
-  time_point peer_away_at_ = now();  ///< When another node was last down, or still starting.
   bool has_settled_ = false;  ///< True once the node has been at rest, or has reported a problem.
   bool is_restarting_ = false;
 

@@ -5,8 +5,8 @@
 /// A start has succeeded once the replicas are open and the actors on each node run. It waits for
 /// no singleton, and for no service that the cluster does not have yet.
 ///
-/// The actor sends `updateShared` to the controller, and exchanges `SettingsProblem` and
-/// `StillStarting` with the agents of the other nodes.
+/// The actor sends `updateShared` to the controller, and exchanges `SettingsProblem` with the
+/// agents of the other nodes.
 
 #include "runtime/node/context.hpp"
 

@@ -67,6 +67,11 @@ struct node_observations {
   request_failures failures;  ///< The recent failures of the requests that entered at this node.
   wall_clocks clocks;         ///< The estimates of the other nodes' wall clocks.
   instance_table instances;   ///< The instances of the actors that run on each node.
+  /// True while this node is stopping, or has not caught up since its start. Only for the event
+  /// loop.
+  bool is_restarting = false;
+  /// When another node was last down, or said that it is restarting. Only for the event loop.
+  time_point peer_away_at;
   /// True while this node and a majority of the metadata group hear each other.
   std::atomic<bool> has_majority{false};
   /// The addresses in the view that may belong to the cluster from which this node was copied.

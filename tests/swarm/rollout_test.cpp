@@ -100,6 +100,10 @@ TEST_F(Rollout, RestartsNoFurtherNodeWhileASlowDiskKeepsOneFromCatchingUp) {
     return names;
   };
 
+  // Give the command between two turns, so that the test sees the first restart begin.
+  const std::chrono::milliseconds turn = restart_turn;
+  const auto time_in_turn = [&] { return node("a").context()->cluster_time_ms() % turn.count(); };
+  ASSERT_TRUE(cluster_->world().run_until([&] { return time_in_turn() / 1000 == 4; }, 2 * turn));
   apply_by_command(7);
   ASSERT_TRUE(cluster_->world().run_until([&] { return !restarted_nodes().empty(); }, 60s));
   const auto first = restarted_nodes();
@@ -312,6 +316,17 @@ TEST_F(LateDatabase, LetsTheNodesReturnToTheirNewFile) {
   ASSERT_TRUE(has_fallen_back("c"));
   expect_return_to(7s);
   EXPECT_EQ(changes(), "log.retain_seconds=7");
+}
+
+TEST_F(LateDatabase, LetsTheNodesReturnToAFileThatAddsAService) {
+  for (const auto* name : {"a", "b", "c"}) {
+    set_retention(name, 7);
+    set_version(file(name), /*is_second=*/true);
+  }
+  restart_all(15s);
+  run_for(14s);
+  ASSERT_TRUE(has_fallen_back("c"));
+  expect_return_to(7s);
 }
 
 TEST_F(LateDatabase, ThatIsUpJustInTimeForTheFallbackIsNoDifferent) {

@@ -219,9 +219,10 @@ bool delays_any_quorum(const node_snapshot& snapshot, const timing& timeouts) {
   const auto& view = *snapshot.cluster;
   for (const auto& [service, reports] : snapshot.services)
     for (const auto& [partition, report] : reports) {
-      if (awaits_upgrade(view, service, partition)) continue;
-      const auto vote = read_local_report(report).condition.vote;
-      if (delays_quorum(snapshot, view.find_assignment(service, partition), vote)) return true;
+      // A service that only this node's file has may never be placed.
+      const auto* row = view.find_assignment(service, partition);
+      if (row == nullptr || awaits_upgrade(view, service, partition)) continue;
+      if (delays_quorum(snapshot, row, read_local_report(report).condition.vote)) return true;
     }
   return awaits_metadata(snapshot, timeouts);
 }

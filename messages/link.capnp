@@ -68,6 +68,7 @@ struct Heartbeat {
     service @0 :Text;
     isFull @1 :Bool;
     fedServices @2 :List(Text);
+    fullEntities @3 :List(Data);
   }
 
   struct AddressReport {

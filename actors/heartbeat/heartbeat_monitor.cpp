@@ -509,6 +509,8 @@ void write_backlog_report(const backlog_table::node_report& report,
     listed.setIsFull(backlog.is_full);
     auto fed = listed.initFedServices(static_cast<unsigned>(backlog.fed_services.size()));
     for (unsigned k = 0; const auto& each : backlog.fed_services) fed.set(k++, each);
+    auto entities = listed.initFullEntities(static_cast<unsigned>(backlog.full_entities.size()));
+    for (unsigned k = 0; const auto& each : backlog.full_entities) entities.set(k++, data_of(each));
   }
 }
 
@@ -522,6 +524,7 @@ backlog_table::node_report read_backlog_report(message::Heartbeat::Reader heartb
     backlog.is_full = each.getIsFull();
     for (const auto fed : each.getFedServices())
       if (view.placements.contains(fed.cStr())) backlog.fed_services.emplace(fed.cStr());
+    for (const auto entity : each.getFullEntities()) backlog.full_entities.emplace(text_of(entity));
   }
   return report;
 }
@@ -582,7 +585,7 @@ void heartbeat_monitor::send_heartbeats() {
     // The node's virtual addresses and its memory.
     write_address_reports(addresses, builder);
     if (node().memory->is_limited()) write_memory_report(report, builder);
-    if (node().observed->backlogs.has_full_service()) write_backlog_report(backlogs, builder);
+    if (node().observed->backlogs.is_any_full()) write_backlog_report(backlogs, builder);
   };
 
   // Each peer's monitor is registered under the same key as this one.
@@ -656,7 +659,8 @@ std::vector<node_id> heartbeat_monitor::unheard_nodes() const {
 void heartbeat_monitor::check_links(time_point time) {
   auto& links = node().observed->links;
   const auto unheard = unheard_nodes();
-  if (!unheard.empty()) node().observed->peer_away_at = time;
+  const auto is_member = [this](node_id each) { return view_->find(each) != nullptr; };
+  if (std::ranges::any_of(unheard, is_member)) node().observed->peer_away_at = time;
   links.record(node().id, unheard);
   const auto patience = std::max<duration>(node().timing.heartbeat_timeout, first_contact_time);
   if (links.update(time, patience))

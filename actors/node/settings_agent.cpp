@@ -81,7 +81,7 @@ class settings_agent final : public node_actor {
 
   void on_exit() override {
     audit(audit_record::outcome::unknown);
-    node().observed->is_restarting = true;  // This is the first actor that a stop ends.
+    node().observed->is_restarting = true;  // A stop ends this actor before the program's.
     node_actor::on_exit();
   }
 
@@ -402,7 +402,8 @@ class settings_agent final : public node_actor {
   /// nodes, and that wait begins anew while another node is away. A node is away from the beginning
   /// of its stop until its replicas have caught up, which can take longer than a turn.
   bool has_turn_to_restart(const cluster_view& view, unsigned rounds) {
-    const bool is_any_away = now() - node().observed->peer_away_at < report_lifetime;
+    const auto lifetime = std::max<duration>(report_lifetime, node().timing.heartbeat_timeout);
+    const bool is_any_away = now() - node().observed->peer_away_at < lifetime;
     if (is_any_away || !restart_wanted_since_) restart_wanted_since_ = now();
     const auto position = std::ranges::find(view.nodes, node().id, &peer::id) - view.nodes.begin();
     const bool has_waited =

@@ -103,6 +103,10 @@ class dispatch_environment {
                                 std::string_view /*entity*/) const {
     return true;
   }
+  /// See backlog_table::is_entity_full().
+  virtual bool is_reported_full(std::string_view /*service*/, const std::string& /*entity*/) const {
+    return false;
+  }
   /// See backlog_table::find_full_service_behind().
   virtual std::string find_full_service_behind(std::string_view /*service*/) const { return {}; }
   /// See flow_admission.

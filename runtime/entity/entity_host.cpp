@@ -1,5 +1,6 @@
 #include "runtime/entity/entity_host.hpp"
 
+#include "runtime/node/context.hpp"
 #include "runtime/node/crashes/parking.hpp"
 
 #include <algorithm>
@@ -118,17 +119,27 @@ backlog_usage entity_host::usage_of_backlog(const hosted_service& owner,
 }
 
 backlog_table::node_report entity_host::report_backlogs() const {
-  std::uint64_t of_node = 0;
-  for (const auto& each : services_) of_node += each.index.backlog_memory();
-
   backlog_table::node_report report;
   for (const auto& each : services_) {
-    const auto of_service = each.index.backlog_memory();
-    const backlog_usage held{std::max(of_node, of_service), of_service};
-    service_backlog backlog{!has_backlog_room(backlog_share_, held), each.index.fed_services()};
-    if (backlog.is_full || !backlog.fed_services.empty()) report[each.name()] = std::move(backlog);
+    // A follower may have been left behind with a backlog that has long since drained.
+    if (!each.has_entities() || !leads_any_partition(each)) continue;
+    const auto has_room = [&](std::string_view entity) {
+      return has_backlog_room(backlog_share_, usage_of_backlog(each, /*destination=*/"", entity));
+    };
+    service_backlog backlog{!has_room(""), each.index.largest_backlog_holders(),
+                            each.index.fed_services()};
+    std::erase_if(backlog.full_entities, has_room);
+    report[each.name()] = std::move(backlog);
   }
   return report;
+}
+
+bool entity_host::leads_any_partition(const hosted_service& owner) const {
+  for (std::uint32_t i = 0; i < owner.partitions; ++i) {
+    const auto replica = replica_key(owner.name(), {i, owner.partitions});
+    if (node_->observed->leaders.find(replica).leader == node_->id) return true;
+  }
+  return false;
 }
 
 commit_hook entity_host::commit_observer(std::string_view service) const {

@@ -177,6 +177,8 @@ class entity_host {
   std::vector<std::string> parked_tasks() const;
 
  private:
+  bool leads_any_partition(const hosted_service& owner) const;
+
   std::deque<hosted_service> services_;
   std::vector<detail::receiver_info> actors_;
   std::map<std::string, located_receiver, std::less<>> by_class_;

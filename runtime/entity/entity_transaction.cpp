@@ -641,7 +641,8 @@ void entity_transaction::check_backlog(const staged_message& staged) {
   // The handler of this message will not be refused, so its backlog must stop the message here.
   if (staged.is_for_effect) return;
   const auto receiver = owner_name(staged.to.name, staged.key);
-  if (!environment_.has_backlog_room(staged.to.service, /*destination=*/"", receiver))
+  if (!environment_.has_backlog_room(staged.to.service, /*destination=*/"", receiver) ||
+      environment_.is_reported_full(staged.to.service, receiver))
     refuse(staged.to.service, "receiver's");
   // Neither will the handlers of the messages that it causes in further services.
   const auto full_service = environment_.find_full_service_behind(staged.to.service);

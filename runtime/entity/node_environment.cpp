@@ -157,6 +157,10 @@ bool node_environment::has_backlog_room(std::string_view service, std::string_vi
   return entities::has_backlog_room(host_.backlog_share(), held);
 }
 
+bool node_environment::is_reported_full(std::string_view service, const std::string& entity) const {
+  return host_.node().observed->backlogs.is_entity_full(service, entity);
+}
+
 std::string node_environment::find_full_service_behind(std::string_view service) const {
   return host_.node().observed->backlogs.find_full_service_behind(service);
 }

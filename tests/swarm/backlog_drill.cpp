@@ -115,11 +115,8 @@ class drill {
     }
     auto problem = find_overdraft();
     if (problem.empty()) problem = find_stopped<bystander>(working_, /*count=*/2);
-    // Only a node with the receiver's replica sees which calls add to the backlog behind a bad row.
-    const bool is_receiver_elsewhere =
-        plan_.route == Ship::Route::OTHER_SERVICES ||
-        (plan_.route == Ship::Route::MESSAGE && plan_.is_spread && plan_.partitions > 1);
-    const bool shows_culprit = plan_.has_bad_row && !is_receiver_elsewhere;
+    // Two messages ahead, nothing shows which calls will add to the backlog behind a bad row.
+    const bool shows_culprit = plan_.has_bad_row && plan_.route != Ship::Route::OTHER_SERVICES;
     if (problem.empty() && shows_culprit) problem = find_stopped<origin>(failing_, 20);
     return problem.empty() ? find_lasting_backlog() : problem;
   }

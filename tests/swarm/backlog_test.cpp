@@ -20,6 +20,12 @@ TEST(Backlogs, StopTheCallsAtANodeThatHasNoReplicaOfThem) {
   }
 }
 
+TEST(Backlogs, OfAReceiverOnAnotherNodeStopOnlyItsSenders) {
+  const backlog_plan plan{
+      .partitions = 12, .route = Ship::Route::MESSAGE, .has_bad_row = true, .is_spread = true};
+  EXPECT_EQ(find_spreading_backlog(plan), "");
+}
+
 TEST(Backlogs, BehindABadRowStopNoOtherEntityAlsoAfterARestart) {
   for (const auto each : capnp::Schema::from<Ship::Route>().getEnumerants()) {
     const backlog_plan plan{.route = static_cast<Ship::Route>(each.getOrdinal()),

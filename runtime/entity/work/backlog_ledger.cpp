@@ -8,6 +8,11 @@ namespace understudy::entities {
 
 namespace {
 
+/// Each bad row takes less than the one before it, so this many fill most of a service's part.
+constexpr std::uint64_t largest_holders_max = 16;
+/// A smaller backlog is far from any share. This spares the usual send a search.
+constexpr std::uint64_t large_backlog_bytes = 64U << 10;
+
 bool may_be_backlog(section part) {
   return part == section::message || part == section::effect || part == section::procedure ||
          part == section::aside || part == section::dead;
@@ -59,12 +64,28 @@ void backlog_ledger::update(std::uint32_t partition, const hidden_key& key,
     if (!fed_services_.contains(service)) fed_services_.emplace(service);
   }
 
-  const auto added = charge_of(key, *work, value->size());
-  if (!added) return;
-  charges.emplace(id, *added);
-  by_destination_[added->destination] += added->bytes;
-  by_entity_[added->entity] += added->bytes;
-  bytes_ += added->bytes;
+  const auto destination = backlog_destination_of(key, *work);
+  if (destination.empty()) return;
+
+  // The entity is the one that lives in this partition.
+  const bool has_arrived = key.section == section::aside || key.section == section::dead;
+  const auto entity = owner_at(has_arrived ? deciding_entity(*work) : work->getSender());
+  const charge added{.destination = hash_(destination),
+                     .entity = hash_(entity),
+                     .bytes = value->size() + backlog_overhead_bytes(key, entity)};
+  charges.emplace(id, added);
+  by_destination_[added.destination] += added.bytes;
+  by_entity_[added.entity] += added.bytes;
+  bytes_ += added.bytes;
+  if (bytes_ >= large_backlog_bytes) note_if_large(entity);
+}
+
+void backlog_ledger::note_if_large(const std::string& entity) {
+  const auto is_small = [this](const std::string& each) {
+    return usage(/*destination=*/"", each).of_entity < bytes_ / largest_holders_max;
+  };
+  if (is_small(entity) || !largest_holders_.insert(entity).second) return;
+  std::erase_if(largest_holders_, is_small);
 }
 
 void backlog_ledger::reset(std::uint32_t partition) {
@@ -81,20 +102,6 @@ backlog_usage backlog_ledger::usage(std::string_view destination, std::string_vi
           .of_service = bytes_,
           .of_destination = bytes_in(by_destination_, destination),
           .of_entity = bytes_in(by_entity_, entity)};
-}
-
-std::optional<backlog_ledger::charge> backlog_ledger::charge_of(const hidden_key& key,
-                                                                message::StoredMessage::Reader work,
-                                                                std::size_t value_bytes) const {
-  const auto destination = backlog_destination_of(key, work);
-  if (destination.empty()) return std::nullopt;
-
-  // The entity is the one that lives in this partition.
-  const bool has_arrived = key.section == section::aside || key.section == section::dead;
-  const auto entity = owner_at(has_arrived ? deciding_entity(work) : work.getSender());
-  return charge{.destination = hash_(destination),
-                .entity = hash_(entity),
-                .bytes = value_bytes + backlog_overhead_bytes(key, entity)};
 }
 
 void backlog_ledger::refund(const charge& ended) {

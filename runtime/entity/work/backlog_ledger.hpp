@@ -48,6 +48,8 @@ class backlog_ledger {
   backlog_usage usage(std::string_view destination, std::string_view entity) const;
   /// Returns the services to which this node has seen the service send a message, not an answer.
   const std::set<std::string, std::less<>>& fed_services() const { return fed_services_; }
+  /// Returns the owner_name() of each entity that holds a large part of bytes(). There are few.
+  const std::set<std::string>& largest_holders() const { return largest_holders_; }
 
  private:
   /// What one record has added. The commit hook does not report the value of an erased record.
@@ -59,8 +61,7 @@ class backlog_ledger {
   /// Bytes by the hash of a name, which takes less memory than the name. Has no entry of 0.
   using totals = std::unordered_map<std::uint64_t, std::uint64_t>;
 
-  std::optional<charge> charge_of(const hidden_key& key, message::StoredMessage::Reader work,
-                                  std::size_t value_bytes) const;
+  void note_if_large(const std::string& entity);
   void refund(const charge& ended);
 
   keyed_hash hash_;
@@ -69,6 +70,7 @@ class backlog_ledger {
   totals by_destination_;
   totals by_entity_;
   std::uint64_t bytes_ = 0;
+  std::set<std::string> largest_holders_;
   std::set<std::string, std::less<>> fed_services_;
 };
 

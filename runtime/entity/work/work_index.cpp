@@ -456,6 +456,11 @@ backlog_usage work_index::usage_of_backlog(std::string_view destination,
   return backlogs_.usage(destination, entity);
 }
 
+std::set<std::string> work_index::largest_backlog_holders() const {
+  const std::lock_guard lock{mutex_};
+  return backlogs_.largest_holders();
+}
+
 std::set<std::string> work_index::fed_services() const {
   const std::lock_guard lock{mutex_};
   return {backlogs_.fed_services().begin(), backlogs_.fed_services().end()};

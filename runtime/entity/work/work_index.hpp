@@ -198,6 +198,8 @@ class work_index {
   std::uint64_t backlog_memory() const;
   /// See backlog_ledger::usage().
   backlog_usage usage_of_backlog(std::string_view destination, std::string_view entity) const;
+  /// See backlog_ledger::largest_holders().
+  std::set<std::string> largest_backlog_holders() const;
   /// See backlog_ledger::fed_services().
   std::set<std::string> fed_services() const;
   /// Returns the size of the messages that are set aside in `partition`.

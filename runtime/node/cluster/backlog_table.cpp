@@ -12,13 +12,24 @@ void backlog_table::replace(node_id node, node_report report) {
   else
     (*reports)[node] = std::move(report);
 
-  const auto is_full = [](const auto& each) { return each.second.is_full; };
-  has_full_service_ = std::ranges::any_of(
+  const auto is_full = [](const auto& each) {
+    return each.second.is_full || !each.second.full_entities.empty();
+  };
+  is_any_full_ = std::ranges::any_of(
       *reports, [&](const auto& each) { return std::ranges::any_of(each.second, is_full); });
 }
 
+bool backlog_table::is_entity_full(std::string_view service, const std::string& entity) const {
+  if (!is_any_full_) return false;
+  const auto reports = reports_.lockShared();
+  return std::ranges::any_of(*reports, [&](const auto& each) {
+    const auto found = each.second.find(service);
+    return found != each.second.end() && found->second.full_entities.contains(entity);
+  });
+}
+
 std::string backlog_table::find_full_service_behind(std::string_view source) const {
-  if (!has_full_service_) return {};
+  if (!is_any_full_) return {};
   const auto reports = reports_.lockShared();
 
   // A breadth-first search. The list grows during the loop.

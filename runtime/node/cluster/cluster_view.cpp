@@ -1,6 +1,7 @@
 #include "runtime/node/cluster/cluster_view.hpp"
 
 #include "runtime/core/ensure.hpp"
+#include "runtime/core/transport/tls_credentials.hpp"
 
 #include <algorithm>
 

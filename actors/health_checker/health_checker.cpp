@@ -24,10 +24,10 @@ class checker final : public node_actor {
     check_target target;
     check_history history;
     time_point next_probe_at{};
-    bool probing = false;
+    std::optional<time_point> probing_since = {};
   };
   void probe(std::size_t index);
-  void on_result(std::size_t index, const probe_result& result);
+  void record(std::size_t index, const probe_result& result);
 
   std::shared_ptr<prober> prober_;
   std::vector<target_state> targets_;
@@ -71,16 +71,23 @@ void checker::probe(std::size_t index) {
   if (entry.next_probe_at < now()) entry.next_probe_at = now() + interval;
   after(entry.next_probe_at - now(), [this, index] { probe(index); });
 
-  // The previous probe is still running, and its result will be used.
-  if (entry.probing) return;
-  entry.probing = true;
-  prober_->run(entry.target.check.probe, entry.target.check.timeout, handle(),
-               [this, index](const probe_result& result) { on_result(index, result); });
+  // The previous probe is still running, and its result will be used. If it has long missed its
+  // timeout, the prober is blocked, as by starting a script from a file server that is silent.
+  const auto timeout = entry.target.check.timeout;
+  if (entry.probing_since) {
+    if (now() - *entry.probing_since > 2 * timeout) record(index, {false, "the probe is stuck"});
+    return;
+  }
+  entry.probing_since = now();
+  prober_->run(entry.target.check.probe, timeout, handle(),
+               [this, index](const probe_result& result) {
+                 targets_[index].probing_since.reset();
+                 record(index, result);
+               });
 }
 
-void checker::on_result(std::size_t index, const probe_result& result) {
+void checker::record(std::size_t index, const probe_result& result) {
   auto& entry = targets_[index];
-  entry.probing = false;
   const bool has_changed = entry.history.record(result.healthy);
   if (!has_changed) return;
   post(watcher_, check_changed{entry.target.name, entry.history.state(), result.reason});

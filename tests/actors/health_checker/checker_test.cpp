@@ -101,6 +101,15 @@ TEST_F(Checker, ProbesAllTargetsAtStartThenStaggersProbes) {
   EXPECT_EQ(prober->probes.size(), 10u);
 }
 
+TEST_F(Checker, ReportsDownIfTheProberIsBlocked) {
+  start(1);
+  prober->unresponsive = true;
+  node.advance(1s);
+  ASSERT_EQ(changes.size(), 2u);
+  EXPECT_EQ(changes[1].state, check_state::down);
+  EXPECT_EQ(changes[1].reason, "the probe is stuck");
+}
+
 TEST_F(Checker, KeepsOneProbeInFlightPerTarget) {
   prober->unresponsive = true;
   start(1);

@@ -111,8 +111,7 @@ class replica final : public node_actor {
   }
 
   void run(std::size_t task) {
-    const bool has_more =
-        core_->is_serving() && core_->run_periodic_task(group_.service.periodic_tasks()[task]);
+    const bool has_more = core_->is_serving() && core_->run_periodic_task(tasks_[task]);
     post(coordinator_, task_finished{task, has_more});
   }
 
@@ -244,6 +243,8 @@ class replica final : public node_actor {
   }
 
   multi_writer::group group_;
+  /// Copies, whose captures belong to this partition.
+  std::vector<service::periodic_task> tasks_ = group_.service.periodic_tasks();
   caf::actor coordinator_;
   std::optional<multi_writer::replica_core> core_;
   request_queue requests_;

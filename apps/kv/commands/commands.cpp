@@ -381,11 +381,10 @@ understudy::service make_service_with(std::function<bool()> refuses_conditions) 
                               Reply::Builder reply) { count_keyspace(records, reply); })
       .internal();
   service.declare_keys<Keyspace>([](Keyspace::Reader) { return keyspace_key_set(); });
-  using expiry_by_partition = std::map<std::uint32_t, expiry_sweep>;
-  service.every(std::chrono::milliseconds{100}, [each = std::make_shared<expiry_by_partition>()](
-                                                    understudy::records<Value>& records) {
-    return (*each)[records.partition().index].run(records);
-  });
+  service.every(std::chrono::milliseconds{100},
+                [sweep = expiry_sweep{}](understudy::records<Value>& records) mutable {
+                  return sweep.run(records);
+                });
   return service;
 }
 

@@ -57,7 +57,7 @@ template <class T>
 constexpr bool is_records<records<T>> = true;
 
 /// Checks a handler that may return void or `OtherResult`.
-template <class Handler, class OtherResult = void>
+template <class Handler, bool IsTask = false>
 constexpr bool check_signature() {
   using shape = handler_traits<Handler>;
   static_assert(
@@ -66,14 +66,15 @@ constexpr bool check_signature() {
       "Add::Reader add, Total::Builder reply) {...}: the record type cannot be deduced from "
       "'auto'");
   if constexpr (shape::is_typed) {
-    static_assert(!shape::is_mutable,
+    constexpr bool keeps_state = shape::is_mutable && !IsTask;
+    static_assert(!keeps_state,
                   "a handler is not 'mutable': captured state is not replicated and is lost on "
                   "failover. Store the state in a record");
     using result = typename shape::result;
-    static_assert(std::is_void_v<result> || std::is_same_v<result, OtherResult>,
+    static_assert(std::is_void_v<result> || (IsTask && std::is_same_v<result, bool>),
                   "the result of this handler would be ignored: write into the Builder, or throw "
                   "understudy::rejected. A periodic task returns void or bool");
-    return !shape::is_mutable;
+    return !keeps_state;
   }
   return false;
 }

@@ -341,17 +341,18 @@ class service {
   /// @param interval the time between two runs, at least 1 ms.
   /// @param handler a function `handler(records<T>&)` that returns void or bool. The result true
   ///   means that more work is pending. The task then runs again within 2 ms, after the requests
-  ///   that arrived in the meantime.
+  ///   that arrived in the meantime. Each partition runs a copy of its own, so a `mutable` lambda
+  ///   can keep a cursor. After a failover, a fresh copy starts.
   template <class Handler>
   service& every(any_duration interval, Handler handler) {
-    if constexpr (detail::check_signature<Handler, bool>()) {
+    if constexpr (detail::check_signature<Handler, /*IsTask=*/true>()) {
       has_captures_ |= detail::has_captures<Handler>;
       using records_type = typename detail::handler_traits<Handler>::first;
       using type = typename records_type::type;
       kinds_->mark_used(capnp::Schema::from<type>());
       periodic_tasks_.push_back(
           {std::max(clamp_to_ms(interval), std::chrono::milliseconds{1}),
-           [handler, kinds = kinds_](record_view& view) {
+           [handler, kinds = kinds_](record_view& view) mutable {
              bool has_more = false;
              kinds->with_view(view, capnp::typeId<type>(), [&](record_view& kind_records) {
                records_type record_set{kind_records};

@@ -9,7 +9,7 @@ namespace {
 
 struct scheduled_task {
   request_queue& queue;
-  const service::periodic_task& definition;
+  service::periodic_task definition;  ///< A copy, whose captures belong to this partition.
   std::string group;
   std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run;
   std::string last_error = {};  ///< The error text of the previous run, to avoid logging repeats.

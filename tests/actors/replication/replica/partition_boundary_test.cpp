@@ -72,6 +72,25 @@ TEST_P(PartitionBoundary, NeitherARequestNorAPeriodicTaskWritesOutsideItsPartiti
   EXPECT_GT(cluster.world().timeline().count("periodic task of bank cannot read outside"), 0u);
 }
 
+TEST_P(PartitionBoundary, EachPartitionHasItsOwnCopyOfAPeriodicTask) {
+  std::set<std::uint32_t> partitions;
+  bool has_changed_partition = false;
+  const auto watched_bank = [&] {
+    return careless_bank().every(
+        100ms, [&, own = std::optional<std::uint32_t>{}](records<Account>& all) mutable {
+          const auto partition = all.partition().index;
+          if (own && *own != partition) has_changed_partition = true;
+          own = partition;
+          partitions.insert(partition);
+        });
+  };
+  simulated_cluster watched{{.seed = test_seed(), .partitions = 4, .replication = GetParam()},
+                            watched_bank};
+  watched.advance(5s);
+  EXPECT_EQ(partitions.size(), 4u);
+  EXPECT_FALSE(has_changed_partition);
+}
+
 INSTANTIATE_TEST_SUITE_P(AllPatterns, PartitionBoundary,
                          testing::Values(replication_pattern::leader_follower,
                                          replication_pattern::leader_leader,

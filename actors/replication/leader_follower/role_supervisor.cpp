@@ -18,6 +18,7 @@
 #include "actors/replication/leader_follower/reads/follower_reads.hpp"
 #include "actors/replication/leader_follower/recovery/frozen.hpp"
 #include "actors/replication/replica/partition_files.hpp"
+#include "actors/replication/replica/received_keys.hpp"
 #include "actors/replication/replica/replica_loading.hpp"
 #include "runtime/core/ensure.hpp"
 #include "runtime/core/records/partition.hpp"
@@ -111,14 +112,9 @@ void role_supervisor::on_role_exited(role_ended ended) {
   if (must_freeze(*group_, **ended.store)) ended.next = role::frozen;
 
   // A leader with another partition_by() would answer that stored records are missing.
-  if (ended.next == role::leader) {
-    const auto problem = check_received_keys(node().key_checks, group_->service.name(),
-                                             group_->partition, *(*ended.store)->state);
-    if (!problem.empty()) {
-      post(node().registry->find(data_directory_monitor_key()), key_check_failed{problem});
-      return fail(problem);
-    }
-  }
+  if (ended.next == role::leader && !finds_received_keys(node(), group_->service.name(),
+                                                         group_->partition, *(*ended.store)->state))
+    return fail("partition_by() would hide stored records");
   start_role(std::move(ended));
 }
 

@@ -7,9 +7,9 @@
 #include "actors/heartbeat/speed_rules.hpp"
 #include "actors/replication/multi_writer/reporting.hpp"
 #include "actors/replication/replica/leader_tracker.hpp"
+#include "actors/replication/replica/received_keys.hpp"
 #include "actors/replication/replica/replica_position.hpp"
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
-#include "runtime/node/former_member.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/quarantine.hpp"
 
@@ -263,7 +263,9 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
 
   // An initialized directory may serve. In all other cases, the mark must be written first.
   if (log.is_initialized()) {
-    if (!finds_received_keys()) return false;
+    if (!finds_received_keys(self_.node(), group_.service.name(), group_.partition,
+                             open_->data->records()))
+      return false;
     enter(replica_phase::serving);
     log_event(self_.node().name + " is serving requests for " + name_);
     return true;
@@ -290,16 +292,6 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
   const bool may_start_empty = !lacks_data && peers.uncontacted.empty();
   if (peers.caught_up && (peers.initialized > 0 || may_start_empty)) bootstrap();
   return false;
-}
-
-/// Ends the node, and returns false, if another partition_by() would hide a record of the store.
-bool replica_core::finds_received_keys() {
-  const auto& node = self_.node();
-  const auto problem = check_received_keys(node.key_checks, group_.service.name(), group_.partition,
-                                           open_->data->records());
-  if (!problem.empty())
-    post(node.registry->find(data_directory_monitor_key()), key_check_failed{problem});
-  return problem.empty();
 }
 
 /// Initializes a new directory, and tells the operator if the partition is empty or has lost data.

@@ -131,7 +131,6 @@ class replica_core {
   void rebuild_if_possible(message::SyncStatus::Reader status, const sender& from);
   void enter(replica_phase next);
   bool are_all_copies_lost(const peer_table::summary& peers) const;
-  bool finds_received_keys();
   void bootstrap();
   void initialize();
   void tick();

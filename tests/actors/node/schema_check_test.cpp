@@ -543,11 +543,7 @@ TEST_P(ChangedPartitioningOnAnEmptyDisk, EndsTheNodeBeforeItServes) {
   node.set_next_program(us::make_program(basket_app(true), us::simulated_config("shop", options)));
   node.upgrade();
   node.restart_empty();
-  for (int attempt = 0; attempt < 30 && node.running(); ++attempt) {
-    cluster.advance(500ms);
-    if (GetParam() == us::replication_pattern::leader_follower)
-      cluster.request_leadership_transfer("c", partition);
-  }
+  (void)cluster.advance_until([&] { return !node.running(); }, 15s);
   ASSERT_FALSE(node.running());
   EXPECT_THAT(node.exit_message(), HasSubstr("stores basket[" + key + "]"));
 }

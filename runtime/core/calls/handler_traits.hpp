@@ -56,7 +56,7 @@ constexpr bool is_records = false;
 template <class T>
 constexpr bool is_records<records<T>> = true;
 
-/// Checks a handler that may return void or `OtherResult`.
+/// Checks the handler of a request, or a periodic task, which may return bool and be mutable.
 template <class Handler, bool IsTask = false>
 constexpr bool check_signature() {
   using shape = handler_traits<Handler>;

@@ -79,5 +79,28 @@ TEST(SharedSettings, HaveAHashOfOnlyTheirValuesThatNeverChanges) {
   EXPECT_NE(hash_settings("[cluster]\nname = 'x'\n" + rest), hash);
 }
 
+TEST(SharedSettings, HaveTheHashesThatTheFirstReleaseHasStored) {
+  const std::string head = "[cluster]\nname = 'x'\n";
+  const std::pair<std::string, std::uint64_t> pinned[] = {
+      {"", 0},
+      {head + "[service.kv]", 10'440'329'079'256'660'359u},
+      {head + "[service.kv]\nreads = 'quorum'", 5'767'569'633'883'971'891u},
+      {head + "[service.kv]\nreads = 'linearizable'", 5'767'569'633'883'971'891u},
+      {head + "insecure = true\nhttp_hosts = ['a', 'b']", 16'933'139'765'359'365'501u},
+      {head + "[check]\nrise = 2\ncommand = ['true']", 329'527'148'305'573'003u},
+      {head + "[own]\nkey = '${KEY}'", 7'953'735'886'137'253'959u},
+      // From the file START in tests/data/formats/0.1.0-b8b5f7d13/cluster.tar.xz.
+      {R"(cluster = {name = "archive", profile = "lan"}
+          log = {retain_bytes = 262144, segment_bytes = 262144, snapshot_bytes = 262144}
+          service.kv = {}
+          service.leaderless = {partitions = 2, replication = "leaderless"}
+          service.leaders = {acknowledge = "quorum", replication = "leader-leader"}
+          service.memory = {partitions = 2}
+          service.rocksdb = {state = "rocksdb"}
+          singleton.desk = {})",
+       16'131'468'763'458'650'104u}};
+  for (const auto& [text, hash] : pinned) EXPECT_EQ(hash_settings(text), hash) << text;
+}
+
 }  // namespace
 }  // namespace understudy

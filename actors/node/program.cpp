@@ -460,7 +460,7 @@ bool is_plain_path(std::string_view path) {
 /// plan that all nodes of the program have in common.
 caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
                              const starting_node_ptr& node) {
-  auto key_checks = validate_partitioning(shared.application, *shared.config, node->ports);
+  auto key_checks = validate_partitioning(shared.application, *shared.config, *node);
   if (!key_checks) throw config_error{key_checks.error().text};
   node->key_checks = std::move(*key_checks);
 

@@ -100,16 +100,16 @@ placement_check check_placement(const service& owner, const cluster_config& conf
   return check;
 }
 
-bool accepts_loss(const cluster_config& config, const std::string& id) {
-  const auto listed = "," + origin_of(config).accepted_schema_change + ",";
+bool accepts_loss(const node_context& node, const std::string& id) {
+  const auto listed = "," + node.accepted_schema_change + ",";
   return listed.find("," + id + ",") != std::string::npos;
 }
 
 }  // namespace
 
 result<key_checks> validate_partitioning(const app& application, const cluster_config& config,
-                                         const ports& node_ports) {
-  auto& storage = *node_ports.disk;
+                                         const node_context& node) {
+  auto& storage = *node.ports.disk;
   const auto stored = read_whole_file(storage, checked_file_path(), checked_file_bytes_max);
   const auto before = stored ? *stored : std::string{};
   const auto build = build_id_of(application, config);
@@ -124,8 +124,8 @@ result<key_checks> validate_partitioning(const app& application, const cluster_c
     const auto line = fmt::format("{} {}\n", each.name(), has_function ? build : "any");
     const bool has_passed = ("\n" + before).find("\n" + line) != std::string::npos;
     const auto check = has_passed ? placement_check{}
-                                  : check_placement(each, config, *settings, node_ports, build);
-    const bool is_accepted = accepts_loss(config, build);
+                                  : check_placement(each, config, *settings, node.ports, build);
+    const bool is_accepted = accepts_loss(node, build);
     if (!check.problem.empty() && !is_accepted) return failure{errc::invalid_config, check.problem};
     if (has_passed || (check.has_read_all && check.has_seen_keys)) {
       checked += line;

@@ -8,8 +8,7 @@
 
 #include <understudy/app.hpp>
 
-#include "runtime/node/key_checks.hpp"
-#include "runtime/ports/ports.hpp"
+#include "runtime/node/context.hpp"
 
 namespace understudy {
 
@@ -18,6 +17,6 @@ namespace understudy {
 /// start. Blocks. Requires that validate_data_directory() has succeeded, and that no actor runs.
 /// @returns the checks for the services whose keys the disk has not shown.
 result<key_checks> validate_partitioning(const app& application, const cluster_config& config,
-                                         const ports& node_ports);
+                                         const node_context& node);
 
 }  // namespace understudy

@@ -22,9 +22,6 @@ struct detail::config_origin {
   bool is_received = false;  ///< See cluster_config::is_received().
   /// Further addresses at which the local node looks for the cluster (the option `--join`).
   std::vector<endpoint> seeds = {};
-  /// The id of an incompatible change of stored types with which the local node may start (the
-  /// option `--accept-schema-change`), or empty.
-  std::string accepted_schema_change = {};
   /// How a starting node has chosen its settings. Null in a command.
   std::shared_ptr<const start_plan> plan = {};
 };

@@ -117,10 +117,11 @@ struct node_context final : node_info {
 
   std::string cluster;  ///< The name of the cluster.
   std::string machine;  ///< From the variable UNDERSTUDY_MACHINE, or empty. Only for reports.
-  std::uint64_t incarnation = 0;  ///< Differs for each start of the node, and is then never 0.
-  understudy::timing timing;      ///< The heartbeat intervals and timeouts.
-  understudy::ports ports;        ///< The node's interfaces to time, randomness and I/O.
-  node_access access;             ///< The certificates, users and shared settings.
+  std::string accepted_schema_change;  ///< The option `--accept-schema-change`, or empty.
+  std::uint64_t incarnation = 0;       ///< Differs for each start of the node, and is then never 0.
+  understudy::timing timing;           ///< The heartbeat intervals and timeouts.
+  understudy::ports ports;             ///< The node's interfaces to time, randomness and I/O.
+  node_access access;                  ///< The certificates, users and shared settings.
   /// Holds the current cluster view.
   std::shared_ptr<view_cell> views = std::make_shared<view_cell>();
   /// The node's Prometheus metrics.

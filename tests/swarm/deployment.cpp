@@ -269,6 +269,7 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
     for (auto& each : started.services) each.addresses.reset();
     return make_program(application, started)(system, node);
   }
+  node->accepted_schema_change = options.accepted_schema_change;
   for (auto& each : processes_)
     if (each.node == node->name) each.replaced_at = std::min(each.replaced_at, world_.now());
   processes_.push_back(

@@ -23,7 +23,6 @@
 #include "actors/replication/replica/replica_position.hpp"
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
 #include "messages/well_formed.hpp"
-#include "runtime/config_file/config_origin.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/entity/work/held_work.hpp"
@@ -263,7 +262,7 @@ class backup_agent final : public node_actor {
       out.setViewVersion(view->is_provisional ? 0 : view->version);
       out.setCatalog(data_of(view->schemas.get()));
       out.setVersions(data_of(encode_catalog(*versions_)));
-      out.setAcceptedChange(origin_of(*config_).accepted_schema_change);
+      out.setAcceptedChange(node().accepted_schema_change);
     });
   }
 

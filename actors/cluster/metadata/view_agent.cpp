@@ -22,7 +22,6 @@
 #include "actors/cluster/metadata/recovery_rules.hpp"
 #include "actors/cluster/partitions/partition_manager.hpp"
 #include "messages/text.hpp"
-#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/node_discovered.hpp"
@@ -406,8 +405,7 @@ class view_agent final : public node_actor {
   /// on one node must not stop all other nodes at once.
   bool accept_schemas(const cluster_view& view) {
     if (schema_state_ == schema_state::covered) return true;
-    const auto next =
-        add_versions(view.schemas.get(), *versions_, origin_of(*cluster_).accepted_schema_change);
+    const auto next = add_versions(view.schemas.get(), *versions_, node().accepted_schema_change);
     if (!next) {
       // The next start finds the stored view, and ends with the exit code of a wrong configuration.
       if (node().access.settings && node().access.settings->start_again)
@@ -432,7 +430,7 @@ class view_agent final : public node_actor {
     const auto command = std::make_shared<pending_command>([](auto) {});
     auto body = command->message().getRoot<message::ClusterCommand>().initAddSchemas();
     body.setCatalog(data_of(encode_catalog(*versions_)));
-    body.setAcceptedChange(origin_of(*cluster_).accepted_schema_change);
+    body.setAcceptedChange(node().accepted_schema_change);
     schema_announcement_ = command;
     submit(command);
   }
@@ -619,7 +617,7 @@ result<std::vector<program_schemas>> load_first_view(const node_context& node,
                                                      const program_schemas& own) {
   // List the versions that have run on this node and may not be in the view yet. If they do not fit
   // into a catalog, the oldest are dropped.
-  const auto& accepted = origin_of(config).accepted_schema_change;
+  const auto& accepted = node.accepted_schema_change;
   auto versions = load_pending_versions(*node.ports.disk);
   const bool is_pending =
       std::ranges::count(versions, own.fingerprint, &program_schemas::fingerprint) > 0;

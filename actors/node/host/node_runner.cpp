@@ -97,6 +97,7 @@ class app_assembly final : public node_assembly {
   }
 
   caf::actor start(caf::actor_system& system, const starting_node_ptr& node) override {
+    node->accepted_schema_change = options_.accepted_schema_change;
     const auto make_vip_manager = [managers = vip_managers_](const node_ptr&,
                                                              const std::string& service) {
       return managers.at(service);

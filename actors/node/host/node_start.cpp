@@ -286,7 +286,6 @@ void node_start::configure_seed(cluster_config& seed) const {
 void node_start::complete(cluster_config& config, const start_plan& plan) const {
   auto& origin = edit_origin(config);
   origin.file_users = plan.file.users;
-  origin.accepted_schema_change = accepted_schema_change_;
   origin.plan = std::make_shared<const start_plan>(plan);
 }
 

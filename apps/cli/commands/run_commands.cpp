@@ -9,7 +9,6 @@
 #include "apps/cli/launcher/launcher.hpp"
 #include "apps/cli/launcher/node_processes.hpp"
 #include "apps/cli/launcher/process_owner.hpp"
-#include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/setting_table.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
@@ -250,8 +249,8 @@ class cluster_command final : public cli_command {
     auto config = configure_launcher(parser.config_file(), start, local_nodes{}, print_warning);
     if (!config) return usage_error(config.error().text);
     validate_entities(context().application, *config);
-    edit_origin(*config).accepted_schema_change = options_.accepted_schema_change;
-    return run_cluster(*config, parser.logging(severity::warning));
+    options_.log = parser.logging(severity::warning);
+    return run_cluster(*config, options_);
   }
 
  private:

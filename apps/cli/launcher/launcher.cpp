@@ -5,7 +5,6 @@
 #include "apps/cli/commands/common.hpp"
 #include "apps/cli/launcher/child_process.hpp"
 #include "apps/cli/launcher/service_notifier.hpp"
-#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/backoff.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/live/net/io_loop.hpp"
@@ -33,14 +32,15 @@ constexpr milliseconds backoff_reset_after{10'000};
 constexpr milliseconds kill_timeout{60'000};
 
 std::vector<std::string> arguments_of(const cluster_config& config, const node_config& node,
-                                      const logging_options& log) {
+                                      const run_options& options) {
+  const auto& log = options.log;
   std::vector<std::string> arguments{"understudy-node", "run",
                                      "--config",        config.file,
                                      "--node",          node.name,
                                      "--log-format",    log.json ? "json" : "text",
                                      "--log-level",     name_of(log.level)};
-  if (!origin_of(config).accepted_schema_change.empty())
-    arguments.push_back("--accept-schema-change=" + origin_of(config).accepted_schema_change);
+  if (!options.accepted_schema_change.empty())
+    arguments.push_back("--accept-schema-change=" + options.accepted_schema_change);
   return arguments;
 }
 
@@ -230,14 +230,14 @@ int launch(const launch_plan& plan) {
   return code ? *code : report_failure(code.error().text);
 }
 
-int run_cluster(const cluster_config& config, const logging_options& log) {
+int run_cluster(const cluster_config& config, const run_options& options) {
   if (auto valid = validate_single_host(config); !valid) return usage_error(valid.error().text);
   const auto count = config.nodes.size();
   launch_plan plan;
   plan.banner = {fmt::format("cluster {}: {} node{} on this machine; Ctrl-C stops {}", config.name,
                              count, count == 1 ? "" : "s", count == 1 ? "it" : "them all")};
   for (const auto& node : config.nodes) {
-    plan.nodes.push_back({node.name, arguments_of(config, node, log), node.data});
+    plan.nodes.push_back({node.name, arguments_of(config, node, options), node.data});
     plan.banner.push_back(describe_endpoints(config, node));
   }
   if (const auto nodes = admin_nodes(config, {}); !nodes.empty())

@@ -41,6 +41,6 @@ int launch(const launch_plan& plan);
 
 /// Runs one child process per node and restarts children that exit, until a shutdown signal
 /// arrives.
-int run_cluster(const cluster_config& config, const logging_options& log);
+int run_cluster(const cluster_config& config, const run_options& options);
 
 }  // namespace understudy

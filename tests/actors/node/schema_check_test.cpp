@@ -2,7 +2,6 @@
 #include <understudy/testing.hpp>
 
 #include "actors/node/program.hpp"
-#include "runtime/config_file/config_origin.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
 #include "tests/actors/node/versioned_bank.hpp"
@@ -337,6 +336,14 @@ TEST(SchemaRules, NameAnOverrideThatCoversBothTheCatalogAndAPendingVersion) {
   EXPECT_TRUE(us::add_versions(catalog, versions, ids));
 }
 
+/// Returns `program` as if it ran with `--accept-schema-change ID`.
+us::node_program accepting(const std::string& id, const us::node_program& program) {
+  return [id, program](caf::actor_system& system, const us::starting_node_ptr& node) {
+    node->accepted_schema_change = id;
+    return program(system, node);
+  };
+}
+
 class SchemaCheck : public testing::Test {
  protected:
   void SetUp() override {
@@ -346,9 +353,8 @@ class SchemaCheck : public testing::Test {
   }
 
   void start(const std::string& node, const us::app& program, const std::string& accepted = "") {
-    auto config = us::simulated_config("shop");
-    us::edit_origin(config).accepted_schema_change = accepted;
-    cluster_.node(node).set_next_program(us::make_program(program, config));
+    cluster_.node(node).set_next_program(
+        accepting(accepted, us::make_program(program, us::simulated_config("shop"))));
     cluster_.node(node).upgrade();
     cluster_.node(node).restart();
   }
@@ -491,10 +497,9 @@ class ChangedPartitioning : public testing::TestWithParam<us::replication_patter
 
   /// Restarts the node with one of the two versions, and returns why it has refused to start.
   std::string refusal_of(bool groups_carts, const std::string& accepted = "") {
-    auto config = us::simulated_config("shop", options_);
-    us::edit_origin(config).accepted_schema_change = accepted;
+    const auto config = us::simulated_config("shop", options_);
     auto& node = cluster_.node("a");
-    node.set_next_program(us::make_program(basket_app(groups_carts), config));
+    node.set_next_program(accepting(accepted, us::make_program(basket_app(groups_carts), config)));
     node.upgrade();
     node.restart();
     return node.run_until([&] { return !node.running(); }, 1s) ? node.exit_message() : "";

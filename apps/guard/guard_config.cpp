@@ -185,13 +185,13 @@ config read_file(const toml_reader& root, const std::string& file,
 }  // namespace
 
 understudy::result<config> parse(std::string_view text, const std::string& file) {
-  return understudy::read_toml(text, file,
-                               [&](const toml_reader& from) { return read_file(from, file); });
+  return understudy::toml_document{text, file}.read(
+      [&](const toml_reader& from) { return read_file(from, file); });
 }
 
 understudy::result<config> load(const std::string& file, const understudy::local_nodes& own) {
-  return understudy::load_toml(file,
-                               [&](const toml_reader& from) { return read_file(from, file, own); });
+  return understudy::toml_document{file}.read(
+      [&](const toml_reader& from) { return read_file(from, file, own); });
 }
 
 understudy::cluster_layout layout_of(const config& settings) {

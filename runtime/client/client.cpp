@@ -95,9 +95,8 @@ outside::cluster_access make_access(const cluster_config& config,
 }
 
 outside::cluster_access access_from_file(const std::string& file, client_options options) {
-  const auto config = value_or_throw(load_toml(file, [&](const toml_reader& root) {
-    return read_client_keys(root.with_variables(), file);
-  }));
+  const auto config = value_or_throw(toml_document{file}.read(
+      [&](const toml_reader& root) { return read_client_keys(root.with_variables(), file); }));
   std::vector<outside::node_address> nodes;
   for (const auto& node : config.nodes)
     nodes.push_back(

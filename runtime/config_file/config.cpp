@@ -583,8 +583,8 @@ cluster_config read_received_file(const toml_reader& root, const std::string& fi
 
 result<cluster_config> parse_config(std::string_view text, const std::string& file,
                                     const config_schema& schema) {
-  return read_toml(text, file,
-                   [&](const toml_reader& from) { return read_file(from, file, schema); });
+  return toml_document{text, file}.read(
+      [&](const toml_reader& from) { return read_file(from, file, schema); });
 }
 
 result<cluster_config> load_config(const std::string& file, const config_schema& schema) {
@@ -593,7 +593,7 @@ result<cluster_config> load_config(const std::string& file, const config_schema&
 
 result<cluster_config> load_config(const std::string& file, const config_schema& schema,
                                    const local_nodes& local, file_purpose purpose) {
-  return load_toml(file, [&](const toml_reader& from) {
+  return toml_document{file}.read([&](const toml_reader& from) {
     auto config = read_file(from, file, schema, local, purpose);
     // Data beside the file goes missing only together with the file. An empty directory elsewhere
     // may be a volume that is not mounted, and must not become a new cluster by default.

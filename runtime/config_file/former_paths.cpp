@@ -60,7 +60,7 @@ status check_former_paths(const std::string& file, const local_nodes& local,
   const auto check = [&error](const toml_reader& from, const std::string& key) {
     if (error.empty()) error = describe_former_path(from, key);
   };
-  (void)load_toml(file, [&](const toml_reader& root) {
+  (void)toml_document{file}.read([&](const toml_reader& root) {
     const auto from = root.with_variables();
     for (const auto& node : from.elements_of("node")) {
       if (!local.contains(node.string("name"))) continue;

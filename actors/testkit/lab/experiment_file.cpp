@@ -64,7 +64,7 @@ fault_plan read_faults(const toml_reader& reader) {
 }  // namespace
 
 result<experiment> load_experiment(const std::string& file, const experiment& fallback) {
-  return load_toml(file, [&](const toml_reader& reader) {
+  return toml_document{file}.read([&](const toml_reader& reader) {
     reader.allow_only({"compare", "ask", "racks", "length", "fault", "generate"});
 
     // Each part of the file replaces the corresponding part of `fallback`.

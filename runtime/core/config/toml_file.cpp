@@ -8,6 +8,19 @@
 
 namespace understudy {
 
+namespace {
+
+result<std::shared_ptr<const toml::table>> parse_root(const result<std::string>& text,
+                                                      const std::string& file) try {
+  if (!text) return text.error();
+  return std::make_shared<const toml::table>(toml::parse(*text, file));
+} catch (const toml::parse_error& e) {
+  return failure{errc::invalid_config, file + ":" + std::to_string(e.source().begin.line) +
+                                           ": not valid TOML: " + std::string{e.description()}};
+}
+
+}  // namespace
+
 result<std::string> load_text(const std::string& file) {
   const auto unreadable = [&file](const char* reason) {
     return failure{errc::invalid_config, file + ": cannot be read: " + reason};
@@ -25,18 +38,10 @@ result<std::string> load_text(const std::string& file) {
   return text.str();
 }
 
-std::optional<failure> parse_toml(std::string_view text, const std::string& file,
-                                  const std::function<void(const toml_reader&)>& read) {
-  try {
-    const auto root = toml::parse(text, file);
-    read(toml_reader{root, "", file});
-    return std::nullopt;
-  } catch (const toml::parse_error& e) {
-    return failure{errc::invalid_config, file + ":" + std::to_string(e.source().begin.line) +
-                                             ": not valid TOML: " + std::string{e.description()}};
-  } catch (const config_error& e) {
-    return failure{errc::invalid_config, e.what()};
-  }
-}
+toml_document::toml_document(const std::string& file)
+    : file_(file), root_(parse_root(load_text(file), file)) {}
+
+toml_document::toml_document(std::string_view text, const std::string& file)
+    : file_(file), root_(parse_root(std::string{text}, file)) {}
 
 }  // namespace understudy

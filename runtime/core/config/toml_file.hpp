@@ -8,7 +8,7 @@
 
 #include "runtime/core/config/toml_reader.hpp"
 
-#include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -18,27 +18,28 @@ namespace understudy {
 /// Returns the contents of `file`, or a failure if the file cannot be read.
 result<std::string> load_text(const std::string& file);
 
-/// Parses `text` and calls `read` with the root table. Returns the error, or nullopt on success.
-std::optional<failure> parse_toml(std::string_view text, const std::string& file,
-                                  const std::function<void(const toml_reader&)>& read);
+/// A file that is parsed once, however many functions read it.
+class toml_document {
+ public:
+  /// Reads and parses `file`.
+  explicit toml_document(const std::string& file);
+  /// Parses `text`. `file` is the name for error messages.
+  toml_document(std::string_view text, const std::string& file);
 
-/// Parses `text` and returns the result of `read(root)`. `file` is the name for error messages.
-template <class Read>
-auto read_toml(std::string_view text, const std::string& file, Read read)
-    -> result<std::invoke_result_t<Read, const toml_reader&>> {
-  std::optional<std::invoke_result_t<Read, const toml_reader&>> value;
-  auto error = parse_toml(text, file, [&](const toml_reader& root) { value.emplace(read(root)); });
-  if (error) return std::move(*error);
-  return std::move(*value);
-}
+  const std::string& file() const { return file_; }
 
-/// Reads and parses `file`, and returns the result of `read(root)`.
-template <class Read>
-auto load_toml(const std::string& file, Read read)
-    -> result<std::invoke_result_t<Read, const toml_reader&>> {
-  auto text = load_text(file);
-  if (!text) return text.error();
-  return read_toml(*text, file, std::move(read));
-}
+  /// Returns the result of `function(root)`, or why the file could not be read or parsed.
+  template <class Read>
+  auto read(Read function) const -> result<std::invoke_result_t<Read, const toml_reader&>> try {
+    if (!root_) return root_.error();
+    return function(toml_reader{**root_, "", file_});
+  } catch (const config_error& error) {
+    return failure{errc::invalid_config, error.what()};
+  }
+
+ private:
+  std::string file_;
+  result<std::shared_ptr<const toml::table>> root_;
+};
 
 }  // namespace understudy

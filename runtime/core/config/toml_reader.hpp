@@ -2,7 +2,7 @@
 /// Typed, validated access to TOML tables, for configuration files that reject unknown keys.
 ///
 /// Every error is thrown as a config_error with the message `file:line: key: problem`.
-/// `read_toml()` converts the exception into a `result`.
+/// toml_document::read() converts the exception into a `result`.
 
 #include <understudy/error.hpp>
 

@@ -169,7 +169,7 @@ bool user::allows(user_role needed, const key_set& accessed) const {
 result<user_table> user_table::parse(std::string_view text, const std::string& file,
                                      user_role anonymous) {
   bool has_valid_syntax = false;
-  auto parsed = read_toml(text, file, [&](const toml_reader& root) {
+  auto parsed = toml_document{text, file}.read([&](const toml_reader& root) {
     has_valid_syntax = true;
     root.allow_only({"user", "certificates_revoked"});
     user_table table{anonymous};

@@ -107,7 +107,7 @@ std::vector<node_config> other_nodes_of(const cluster_view& view, const own_sett
 }  // namespace
 
 result<own_settings> complete_from_file(own_settings own, const std::string& file) {
-  return load_toml(file, [&own, &file](const toml_reader& root) {
+  return toml_document{file}.read([&own, &file](const toml_reader& root) {
     const auto from = root.with_variables();
     if (const auto cluster = from.table("cluster"); cluster && own.cluster.empty())
       own.cluster = cluster->string_or("name", "");

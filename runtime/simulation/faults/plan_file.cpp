@@ -194,11 +194,11 @@ fault_plan read_plan(const toml_reader& reader) {
 }
 
 result<fault_plan> read_fault_plan(std::string_view text, const std::string& name) {
-  return read_toml(text, name, read_plan_file);
+  return toml_document{text, name}.read(read_plan_file);
 }
 
 result<fault_plan> load_fault_plan(const std::string& file) {
-  return load_toml(file, read_plan_file);
+  return toml_document{file}.read(read_plan_file);
 }
 
 std::string to_toml(const fault_plan& plan) {

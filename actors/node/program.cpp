@@ -43,7 +43,6 @@
 #include "actors/node/validate_partitioning.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
 #include "runtime/config_file/config_origin.hpp"
-#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/toml_reader.hpp"
 #include "runtime/entity/entity_host.hpp"
@@ -476,7 +475,7 @@ caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
   if (node->access.authenticate)
     node->access.passed = std::make_shared<passed_logins>(node->ports.disk, node->ports.executor);
   load_crashes(*node, shared.application.version,
-               start_values_of(origin_of(*shared.config).shared_settings, shared.config.get()));
+               start_values_of(origin_of(*shared.config).settings, shared.config.get()));
 
   // Complete the plan with the objects that belong to this node, and outlast its actors' restarts.
   auto plan = std::make_shared<node_plan>(shared);

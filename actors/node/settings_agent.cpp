@@ -18,7 +18,6 @@
 #include "actors/node/start_progress.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/config_origin.hpp"
-#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/node/settings/node_settings.hpp"
@@ -112,7 +111,7 @@ class settings_agent final : public node_actor {
 
   void report_plan() const {
     if (plan().knows_cluster && plan().source == settings_source::file)
-      report("has started with the settings of " + plan().file.origin);
+      report("has started with the settings of " + plan().file.path);
     if (plan().source == settings_source::last_good)
       report("has started with the settings of its last good start");
     if (const auto& ports = plan().withheld_ports; !ports.empty())
@@ -226,9 +225,8 @@ class settings_agent final : public node_actor {
     if (std::exchange(has_stored_settings_, true)) return;
     run_on_lane(
         lane::bulk,
-        [disk = node().ports.disk, text = origin_of(settings().started()).shared_settings] {
-          return load_last_good_settings(*disk) == text ? status{understudy::done{}}
-                                                        : store_last_good_settings(*disk, text);
+        [disk = node().ports.disk, good = origin_of(settings().started()).settings] {
+          return store_last_good_settings(*disk, good);
         },
         [](const status&) {});
   }
@@ -250,7 +248,7 @@ class settings_agent final : public node_actor {
     // A restart helps only if it would bring other settings. That is not so while the newest view
     // is not on the disk yet, or while a repair overrides the view's settings.
     const auto current = settings().current();
-    const bool is_view_current = current->settings.text == stored_settings_;
+    const bool is_view_current = current->values == stored_settings_;
     if (current->access) report_edit(*current->access);
     // The cluster may yet refuse a repair, and a node that must start again has only guessed.
     const bool is_final =
@@ -269,7 +267,7 @@ class settings_agent final : public node_actor {
   }
 
   bool has_started_with_values_of_file() const {
-    const auto& started = origin_of(settings().started()).shared_settings;
+    const auto& started = origin_of(settings().started()).settings;
     const auto file = with_removed_services(plan().file.settings, started);
     return std::ranges::all_of(compare_settings(started, file), &settings_difference::is_live);
   }
@@ -277,10 +275,10 @@ class settings_agent final : public node_actor {
   void assess_file(const cluster_view& view) {
     assessed_version_ = view.version;
     // The node has chosen its settings by the repaired view too.
-    const auto repaired = settings().interpret(view);
-    stored_settings_ = with_references(view.settings.text, plan().file.settings);
-    facts_ = metadata::facts_about_file(plan(), repaired, node().id);
-    const auto& stored = repaired.settings.text;
+    const auto repaired = settings().repair().applied_to(view);
+    const auto stored = settings().interpret(repaired.settings.text);
+    stored_settings_ = settings().interpret(view.settings.text);
+    facts_ = metadata::facts_about_file(plan(), repaired, stored, node().id);
     differing_keys_ =
         keys_of(compare_settings(stored, with_removed_services(plan().file.settings, stored)));
     rejection_.clear();
@@ -366,14 +364,14 @@ class settings_agent final : public node_actor {
                            "wait, or start a majority of the nodes"));
     if (is_sending_ || answered_version_ == view.version) return;
 
-    auto change = metadata::change_by_file(plan().file, view);
+    auto change = metadata::change_by_file(plan().file, view, stored_settings_);
     action_.clear();
     if (step == file_action::record) {
-      change.settings.text.clear();
+      change.settings = {};
       change.users.text.clear();
     } else {
       action_ =
-          "apply-settings " + describe_settings_change(view.settings.text, change.settings.text);
+          "apply-settings " + describe_settings_change(view.settings.text, change.settings.text());
       if (!change.users.text.empty()) action_ += " " + describe_users_change({}, change.users.text);
     }
 
@@ -483,15 +481,14 @@ class settings_agent final : public node_actor {
   void check_stored_values() {
     const auto view = node().view();
     const bool has_values =
-        assessed_version_ == view->version && stored_settings_ != view->settings.text;
+        assessed_version_ == view->version && stored_settings_.text() != view->settings.text;
     if (has_values && view->is_upgraded && has_started() && !settings().runs_unstored_file())
       store_references(*view);
   }
 
   /// After a failure, the next tick sends the command again.
   void store_references(const cluster_view& view) {
-    const versioned_text next{with_references(view.settings.text, plan().file.settings),
-                              view.settings.version};
+    const versioned_text next{stored_settings_.text(), view.settings.version};
     const auto event = "has replaced the stored values of its variables by their names: " +
                        describe_settings_change(view.settings.text, next.text);
     send_cluster_command(
@@ -567,7 +564,7 @@ class settings_agent final : public node_actor {
 
   const bool has_values_of_file_ = has_started_with_values_of_file();
   std::uint64_t assessed_version_ = 0;  ///< The view to which the next four members refer.
-  std::string stored_settings_;         ///< The view's settings with_references().
+  shared_settings stored_settings_;     ///< The view's settings with_references().
   file_facts facts_;
   std::vector<std::string> differing_keys_;
   std::string rejection_;               ///< Why the controller has refused the file, or empty.

@@ -1,12 +1,11 @@
 #include "actors/node/validate_partitioning.hpp"
 
 #include "actors/node/stored_keys.hpp"
-#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/cluster_identity.hpp"
 #include "runtime/node/crashes/work_scope.hpp"
-#include "runtime/node/settings/start_plan.hpp"
+#include "runtime/node/settings/node_settings.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
@@ -26,9 +25,9 @@ std::string checked_file_path() {
 }
 
 /// Returns an id of the program that is the same on all nodes of a release.
-std::string build_id_of(const app& application, const cluster_config& config) {
-  const auto& plan = origin_of(config).plan;
-  return fmt::format("{:08x}", (plan ? plan->record.build : key_hash(application.version)) >> 32);
+std::string build_id_of(const app& application, const node_context& node) {
+  const auto planned = node.access.settings ? node.access.settings->plan().record.build : 0;
+  return fmt::format("{:08x}", (planned != 0 ? planned : key_hash(application.version)) >> 32);
 }
 
 /// Returns the key whose partition must store the record `stored_key`, or nullopt if any may.
@@ -112,7 +111,7 @@ result<key_checks> validate_partitioning(const app& application, const cluster_c
   auto& storage = *node.ports.disk;
   const auto stored = read_whole_file(storage, checked_file_path(), checked_file_bytes_max);
   const auto before = stored ? *stored : std::string{};
-  const auto build = build_id_of(application, config);
+  const auto build = build_id_of(application, node);
 
   std::string checked;
   key_checks remaining;

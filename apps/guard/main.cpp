@@ -4,6 +4,7 @@
 #include "apps/cli/commands/cluster/users_command.hpp"
 #include "apps/guard/commands.hpp"
 #include "runtime/config_file/former_paths.hpp"
+#include "runtime/core/config/toml_file.hpp"
 
 namespace {
 
@@ -41,7 +42,8 @@ void add_run(command_parser& parser, understudy::run_options& options) {
       ->required();
   parser.set_handler(parser.find_command("run"), [&] {
     options.log = parser.logging(understudy::severity::info);
-    const auto kept = understudy::check_former_paths(parser.config_file(), {options.node});
+    const auto kept = understudy::check_former_paths(
+        understudy::toml_document{parser.config_file()}, {options.node});
     if (!kept) return understudy::usage_error(kept.error().text);
     return with_settings(parser, local_nodes{options.node}, [&](const guard::config& settings) {
       return guard::run(settings, options);

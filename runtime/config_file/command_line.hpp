@@ -10,6 +10,8 @@
 
 namespace understudy {
 
+class toml_document;
+
 /// The nodes whose data directories and sockets a command uses. The default is all nodes.
 struct local_nodes {
   /// The name of the only local node. An empty name means that no node is local.
@@ -22,12 +24,13 @@ struct local_nodes {
 enum class file_purpose {
   founding,  ///< Enough nodes, hosts and zones for a new cluster.
   running,   ///< At least one node. The cluster may have further nodes.
+  member,    ///< The table of one node, beside the settings that it takes from its cluster.
   settings,  ///< Nothing.
 };
 
 /// Like load_config(), but does not require the environment variables that only other nodes use.
 /// Defined in config.cpp.
-result<cluster_config> load_config(const std::string& file, const config_schema& schema,
+result<cluster_config> load_config(const toml_document& file, const config_schema& schema,
                                    const local_nodes& local,
                                    file_purpose purpose = file_purpose::founding);
 

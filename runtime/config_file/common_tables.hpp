@@ -1,14 +1,13 @@
 #pragma once
-/// Reads the `[cluster]` table and the common keys of `[[node]]`, for load_config() and for a
-/// program with its own file format, such as `guard`. The functions throw config_error for invalid
-/// input, and are defined in config.cpp.
+/// Reads the framework's tables, for load_config() and for the shared settings. A program with its
+/// own file format, such as `guard`, reads only `[cluster]` and the common keys of `[[node]]`. The
+/// functions throw config_error for invalid input, and are defined in config.cpp.
 
 #include <understudy/config.hpp>
 
 #include "runtime/config_file/command_line.hpp"
 #include "runtime/core/config/toml_reader.hpp"
 
-#include <map>
 #include <string>
 #include <vector>
 
@@ -36,16 +35,8 @@ node_config read_node_table(const toml_reader& from, const std::vector<std::stri
 void check_anonymous_access(const toml_reader& file, const cluster_config& config,
                             const std::vector<std::string>& public_keys);
 
-/// Checks `[timing]` and the `[service.NAME]` tables of `file` by the rules for a file, which are
-/// stricter than those for stored settings. Returns the errors, by "KEY=VALUE" for a timeout, and
-/// by "service.NAME" for a service.
-std::map<std::string, std::string> find_retired_values(const toml_reader& file,
-                                                       const timing& timing);
-
-/// Reads a whole configuration whose only `[[node]]` table belongs to a node that takes its
-/// settings from the cluster. `other_nodes` are the remaining nodes of the cluster view.
-cluster_config read_received_file(const toml_reader& root, const std::string& file,
-                                  const config_schema& schema,
-                                  const std::vector<node_config>& other_nodes);
+/// Reads all tables of `from` apart from the program's own. The result has no origin.
+cluster_config read_framework_tables(const toml_reader& from, const config_schema& schema,
+                                     file_purpose purpose, const local_nodes& local = {});
 
 }  // namespace understudy

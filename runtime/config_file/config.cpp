@@ -1,19 +1,15 @@
-// read_file() reads a configuration in this order, and the functions above it each read one table:
+// read_framework_tables() reads a configuration in this order, and the functions above it each read
+// one table:
 //
 // 1. [cluster], whose profile gives the defaults of the timing.
 // 2. [timing], [link], [log], [moves] and [tracing].
 // 3. [service.NAME] and [[node]].
 // 4. The keys that need both services and nodes, such as `witnesses` and `addresses`.
-// 5. [singleton.NAME], and the program's own tables.
+// 5. [singleton.NAME].
 //
 // setting_table.cpp declares each key. This file adds the rules that relate two keys.
 //
 // The first invalid key throws config_error, which the public functions return as an error.
-//
-// The same code reads an operator's file and the *stored* settings that a node has received from
-// its cluster. A file must follow the current rules. Stored settings may date from an earlier
-// release, and must keep working, so `is_stored` and `is_received` admit a few retired keys and
-// values.
 
 #include <understudy/config.hpp>
 
@@ -24,7 +20,6 @@
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/config_file/setting_table.hpp"
 #include "runtime/config_file/setting_values.hpp"
-#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/file_paths.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/toml_file.hpp"
@@ -45,45 +40,10 @@ void read_whole_table(const toml_reader& from, const setting_rows<Config>& rows,
   read_keys(from, rows, out);
 }
 
-/// Returns the retired keys of `table` that `from` may have. Refuses those in a file.
-std::vector<std::string> admit_retired_keys(const toml_reader& from, std::string_view table,
-                                            bool is_stored) {
-  std::vector<std::string> admitted;
-  for (const auto& each : retired_keys) {
-    if (each.table != table || !from.has(each.name)) continue;
-    if (!is_stored) from.fail(each.name, std::string{each.advice});
-    admitted.emplace_back(each.name);
-  }
-  return admitted;
-}
-
 // -- Timing
 
-/// The range of a timeout in a file. Stored settings may have a value outside it.
-struct timeout_bounds {
-  const char* key;
-  milliseconds timing::*value;
-  int min_ms;
-  int max_ms;
-};
-constexpr timeout_bounds bounded_timeouts[] = {
-    // Timers run at a quarter of a timeout, which must not round to 0 ms.
-    {"heartbeat_timeout_ms", &timing::heartbeat_timeout, 4, 3'600'000},
-    {"request_timeout_ms", &timing::request_timeout, 4, 3'600'000},
-    // A cluster needs a leader to change its settings, so the wait for one must stay bearable.
-    {"election_timeout_min_ms", &timing::election_timeout_min, 1, 60'000}};
-
-void check_timeout(const toml_reader& from, const timing& values, const timeout_bounds& bounds) {
-  const auto value_ms = (values.*bounds.value).count();
-  if (value_ms < bounds.min_ms || value_ms > bounds.max_ms)
-    from.fail(bounds.key, "must be from " + std::to_string(bounds.min_ms) + " to " +
-                              std::to_string(bounds.max_ms) + ", is " + std::to_string(value_ms));
-}
-
-void read_timing(const toml_reader& from, timing& out, bool is_stored) {
+void read_timing(const toml_reader& from, timing& out) {
   read_whole_table(from, timing_keys(), out);
-  if (!is_stored)
-    for (const auto& each : bounded_timeouts) check_timeout(from, out, each);
   // A node must not give up on work for which a client still waits.
   out.is_stall_timeout_set = from.has("stall_timeout_ms");
   if (!out.is_stall_timeout_set)
@@ -107,15 +67,7 @@ void read_timing(const toml_reader& from, timing& out, bool is_stored) {
 
 // -- Services and singletons
 
-void reject_stateless_service(const toml_reader& from) {
-  if (from.string_or("replication", "") == "none")
-    from.fail("replication",
-              "a service always stores records; make stateless code a plain actor with "
-              "on_each_node(), and remove this table");
-}
-
 const pattern_traits& read_pattern(const toml_reader& from) {
-  reject_stateless_service(from);
   const auto& names = find_setting("service.NAME.replication")->choices;
   const auto chosen = from.choice_or("replication", names, "leader-follower");
   const auto& pattern = *std::ranges::find(all_patterns(), chosen, &pattern_traits::name);
@@ -130,9 +82,8 @@ const pattern_traits& read_pattern(const toml_reader& from) {
 }
 
 /// Reads the key `reads`. Only a pattern with a read policy, which is leaderless, has a choice.
-/// Stored settings of a leaderless service may still have "linearizable", which counts as "quorum".
 read_policy read_read_policy(const toml_reader& from, const pattern_traits& pattern,
-                             acknowledgement acknowledge, bool is_stored) {
+                             acknowledgement acknowledge) {
   const bool is_async = acknowledge == acknowledgement::async;
 
   // Without a read policy, the key only has to fit the other settings.
@@ -143,7 +94,7 @@ read_policy read_read_policy(const toml_reader& from, const pattern_traits& patt
     if (level != "linearizable" && level != "quorum" && level != "local")
       for (const auto& each : find_setting("service.NAME.reads")->refusals)
         if (each.pattern == pattern.pattern) from.fail("reads", each.reason);
-    if (level != "local" && is_async && !is_stored)
+    if (level != "local" && is_async)
       from.fail("reads",
                 "with acknowledge = \"async\", a replaced leader may still serve reads; remove "
                 "this key, or write acknowledge = \"quorum\"");
@@ -152,19 +103,17 @@ read_policy read_read_policy(const toml_reader& from, const pattern_traits& patt
   const auto policy = parse_read_policy(from.string_or("reads", is_async ? "local" : "quorum"));
   if (!policy)
     from.fail("reads", "must be quorum, all, local, or a staleness bound such as 50ms or 2s");
-  if (policy->mode != read_policy::kind::linearizable) return *policy;
-  if (!is_stored)
+  if (policy->mode == read_policy::kind::linearizable)
     from.fail("reads",
               "\"linearizable\" needs replication = \"leader-follower\", because two replicas can "
               "overwrite the same version; write \"quorum\" to see all acknowledged writes");
-  return {.mode = read_policy::kind::quorum};
+  return *policy;
 }
 
-/// Refuses the keys that would have no effect. Stored settings may still have `durability =
-/// "interval"` with several writers.
-void check_dependent_keys(const toml_reader& from, replication_pattern pattern, bool is_stored) {
+/// Refuses the keys that would have no effect.
+void check_dependent_keys(const toml_reader& from, replication_pattern pattern) {
   const bool has_interval = from.string_or("durability", "") == "interval";
-  if (has_interval && !has_total_order(pattern) && !is_stored)
+  if (has_interval && !has_total_order(pattern))
     from.fail("durability",
               "\"interval\" needs replication = \"leader-follower\"; write durability = \"fsync\", "
               "without sync_interval_ms");
@@ -192,13 +141,11 @@ void check_partitions(const toml_reader& from, const service_config& service,
 }
 
 /// Rejects an unknown key of a service. Runs first, so that a typing error is reported as such.
-void check_service_keys(const toml_reader& from, bool is_stored) {
+void check_service_keys(const toml_reader& from) {
   const auto& failovers = find_setting("service.NAME.failover")->choices;
   const bool is_passive =
       from.choice_or("failover", failovers, failovers.back()) == "active-passive";
   auto known = key_names(service_keys());
-  for (auto& each : admit_retired_keys(from, "service", is_stored))
-    known.push_back(std::move(each));
   if (is_passive) {
     for (const auto& each : address_keys()) known.push_back(each.name);
     for (const auto& each : group_keys()) known.push_back(each.name);
@@ -209,8 +156,8 @@ void check_service_keys(const toml_reader& from, bool is_stored) {
 }
 
 service_config read_service(const std::string& name, const toml_reader& from, const timing& timing,
-                            const config_schema& schema, bool is_stored) {
-  check_service_keys(from, is_stored);
+                            const config_schema& schema) {
+  check_service_keys(from);
 
   // The pattern and the timing determine some defaults.
   const auto& pattern = read_pattern(from);
@@ -222,10 +169,10 @@ service_config read_service(const std::string& name, const toml_reader& from, co
   service.idempotency_age = std::max(service.idempotency_age, age_min);
   (void)from.integer_or("idempotency_seconds", age_min.count(), INT32_MAX, age_min.count());
 
-  check_dependent_keys(from, pattern.pattern, is_stored);
+  check_dependent_keys(from, pattern.pattern);
   read_keys(from, service_keys(), service);
   if (!pattern.has_total_order) service.sync_interval = milliseconds{0};
-  service.reads = read_read_policy(from, pattern, service.acknowledge, is_stored);
+  service.reads = read_read_policy(from, pattern, service.acknowledge);
   check_partitions(from, service, schema);
   if (from.has("replicas") && from.has("witnesses"))
     from.fail("replicas",
@@ -241,11 +188,9 @@ service_config read_service(const std::string& name, const toml_reader& from, co
 void read_services(const toml_reader& file, const config_schema& schema, cluster_config& out) {
   for (const auto& [name, from] : file.tables_of("service")) {
     const auto& known = schema.services;
-    if (std::find(known.begin(), known.end(), name) == known.end()) {
-      reject_stateless_service(from);
+    if (std::find(known.begin(), known.end(), name) == known.end())
       from.fail("", "this program has no such service; it has " + join_with_or(known));
-    }
-    out.services.push_back(read_service(name, from, out.timing, schema, out.is_received()));
+    out.services.push_back(read_service(name, from, out.timing, schema));
   }
 
   // The file and the program must have the same services.
@@ -295,10 +240,10 @@ void read_node_keys(const toml_reader& from, std::initializer_list<node_key_scop
 }
 
 void read_nodes(const toml_reader& file, const config_schema& schema, const local_nodes& local,
-                cluster_config& out) {
+                file_purpose purpose, cluster_config& out) {
   auto keys = node_key_names({node_key_scope::cluster});
   // A node that takes its settings from the cluster may get virtual addresses later.
-  if (out.is_received() || uses_virtual_addresses(out))
+  if (purpose == file_purpose::member || uses_virtual_addresses(out))
     for (auto& name : node_key_names({node_key_scope::addresses})) keys.push_back(std::move(name));
   node_validator checks{out.insecure, schema.public_frontend_keys};
   for (const auto& from : file.elements_of("node")) {
@@ -343,8 +288,7 @@ void check_failure_domains(const toml_reader& file, const cluster_config& config
 
 /// Marks the nodes that the key `witnesses` names. Requires that the nodes have been read.
 void read_witnesses(const toml_reader& file, cluster_config& out) {
-  // A node that has joined learns from the view who is a witness.
-  if (out.is_received() || out.nodes.empty()) return;
+  if (out.nodes.empty()) return;
   std::set<std::string> names;
   for (const auto& [service, from] : file.tables_of("service")) {
     std::set<std::string> listed;
@@ -413,30 +357,31 @@ void read_service_addresses(const toml_reader& file, cluster_config& out) {
 
 // -- The whole file
 
-/// Reads a whole configuration. `other_nodes` is null unless it was received from a cluster.
-cluster_config read_file(const toml_reader& root, const std::string& file,
-                         const config_schema& schema, const local_nodes& local = {},
-                         file_purpose purpose = file_purpose::founding,
-                         const std::vector<node_config>* other_nodes = nullptr) {
-  // Received settings come from other nodes, and must not expand this node's environment.
-  const auto from = other_nodes == nullptr ? root.with_variables() : root;
+cluster_config read_file(const toml_reader& root, const config_schema& schema,
+                         const local_nodes& local = {},
+                         file_purpose purpose = file_purpose::founding) {
+  const auto from = root.with_variables();
+  auto config = read_framework_tables(from, schema, purpose, local);
+  const auto settings = shared_settings_of(from);
+  edit_origin(config) = {.settings = settings, .file_settings = settings};
+  if (schema.read_tables) schema.read_tables(from.for_program({schema.tables}), config);
+  return config;
+}
+
+}  // namespace
+
+cluster_config read_framework_tables(const toml_reader& from, const config_schema& schema,
+                                     file_purpose purpose, const local_nodes& local) {
   auto known = framework_tables();
   known.insert(known.end(), schema.tables.begin(), schema.tables.end());
   from.allow_only(known);
   cluster_config config;
-  config.file = file;
-  const auto text = shared_settings_of(from);
-  edit_origin(config) = {
-      .shared_settings = text, .file_settings = text, .is_received = other_nodes != nullptr};
+  config.file = *from.location("").file;
 
   // The table [cluster] comes first, because its profile gives the defaults of the others.
-  auto keys = key_names(cluster_keys());
-  if (const auto cluster = from.table("cluster"))
-    for (auto& each : admit_retired_keys(*cluster, "cluster", config.is_received()))
-      keys.push_back(std::move(each));
-  read_cluster_table(from, keys, find_setting("cluster.profile")->choices, config);
-  if (const auto table = from.table("timing"))
-    read_timing(*table, config.timing, config.is_received());
+  read_cluster_table(from, key_names(cluster_keys()), find_setting("cluster.profile")->choices,
+                     config);
+  if (const auto table = from.table("timing")) read_timing(*table, config.timing);
   if (const auto table = from.table("link")) read_whole_table(*table, link_keys(), config.link);
   if (const auto table = from.table("log")) read_whole_table(*table, log_keys(), config.log);
   if (const auto table = from.table("moves")) read_whole_table(*table, move_keys(), config.moves);
@@ -445,46 +390,18 @@ cluster_config read_file(const toml_reader& root, const std::string& file,
 
   // The services decide which keys a node may have.
   read_services(from, schema, config);
-  read_nodes(from, schema, local, config);
-  const bool is_founding = purpose == file_purpose::founding;
+  read_nodes(from, schema, local, purpose, config);
   if (config.nodes.empty() && purpose != file_purpose::settings)
     from.fail("node", "missing; add a table [[node]] for each node");
 
   // The remaining keys and checks need both the services and the nodes.
   check_anonymous_access(from, config, schema.public_frontend_keys);
-  if (is_founding) check_failure_domains(from, config);
-  read_witnesses(from, config);
+  if (purpose == file_purpose::founding) check_failure_domains(from, config);
+  // A member learns from the view who is a witness.
+  if (purpose != file_purpose::member) read_witnesses(from, config);
   read_service_addresses(from, config);
-  // The other nodes of the view are added late, because the checks above apply only to a file.
-  if (other_nodes != nullptr)
-    config.nodes.insert(config.nodes.end(), other_nodes->begin(), other_nodes->end());
   read_singletons(from, schema, config);
-  if (schema.read_tables) schema.read_tables(from.for_program({schema.tables}), config);
   return config;
-}
-
-}  // namespace
-
-std::map<std::string, std::string> find_retired_values(const toml_reader& file,
-                                                       const timing& timing) {
-  std::map<std::string, std::string> errors;
-  const auto record_error = [&errors](const std::string& place, const auto& check) {
-    try {
-      check();
-    } catch (const config_error& error) {
-      errors[place] = error.what();
-    }
-  };
-  if (const auto table = file.table("timing"))
-    for (const auto& each : bounded_timeouts) {
-      const auto value = std::to_string((timing.*each.value).count());
-      record_error(each.key + ("=" + value), [&] { check_timeout(*table, timing, each); });
-    }
-  for (const auto& each : file.tables_of("service"))
-    record_error("service." + each.first, [&] {
-      (void)read_service(each.first, each.second, timing, {}, /*is_stored=*/false);
-    });
-  return errors;
 }
 
 std::string default_profile_of(const toml_reader& file) {
@@ -505,10 +422,10 @@ void read_cluster_table(const toml_reader& file, const std::vector<std::string>&
   from->allow_only(keys);
   if (!from->has("name")) from->fail("name", "missing");
   // The cluster's settings name any other default than "local"; see shared_settings_of().
-  if (!out.is_received()) out.profile = default_profile_of(file);
-  out.profile = from->choice_or("profile", profiles, out.profile);
+  const auto default_profile = default_profile_of(file);
+  out.profile = from->choice_or("profile", profiles, default_profile);
   // Only a cluster on loopback creates itself by default.
-  out.auto_init = !out.is_received() && default_profile_of(file) == "local";
+  out.auto_init = default_profile == "local";
   read_keys(*from, cluster_keys(), out);
   out.timing = *timing::profile(out.profile);
 }
@@ -557,7 +474,7 @@ bool cluster_config::is_received() const {
 }
 
 const std::string& cluster_config::file_settings() const {
-  return origin_of(*this).file_settings;
+  return origin_of(*this).file_settings.text();
 }
 
 const node_config* cluster_config::find_node(std::string_view node) const {
@@ -575,30 +492,24 @@ const singleton_config* cluster_config::find_singleton(std::string_view singleto
   return it == singletons.end() ? nullptr : &*it;
 }
 
-cluster_config read_received_file(const toml_reader& root, const std::string& file,
-                                  const config_schema& schema,
-                                  const std::vector<node_config>& other_nodes) {
-  return read_file(root, file, schema, {}, file_purpose::running, &other_nodes);
-}
-
 result<cluster_config> parse_config(std::string_view text, const std::string& file,
                                     const config_schema& schema) {
   return toml_document{text, file}.read(
-      [&](const toml_reader& from) { return read_file(from, file, schema); });
+      [&](const toml_reader& from) { return read_file(from, schema); });
 }
 
 result<cluster_config> load_config(const std::string& file, const config_schema& schema) {
-  return load_config(file, schema, local_nodes{});
+  return load_config(toml_document{file}, schema, local_nodes{});
 }
 
-result<cluster_config> load_config(const std::string& file, const config_schema& schema,
+result<cluster_config> load_config(const toml_document& file, const config_schema& schema,
                                    const local_nodes& local, file_purpose purpose) {
-  return toml_document{file}.read([&](const toml_reader& from) {
-    auto config = read_file(from, file, schema, local, purpose);
+  return file.read([&](const toml_reader& from) {
+    auto config = read_file(from, schema, local, purpose);
     // Data beside the file goes missing only together with the file. An empty directory elsewhere
     // may be a volume that is not mounted, and must not become a new cluster by default.
     const auto has_data_elsewhere = [&](const node_config& node) {
-      return local.contains(node.name) && !is_beside_file(file, node.data);
+      return local.contains(node.name) && !is_beside_file(config.file, node.data);
     };
     if (!from.table("cluster")->has("auto_init") &&
         std::ranges::any_of(config.nodes, has_data_elsewhere))

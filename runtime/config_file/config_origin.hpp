@@ -1,29 +1,21 @@
 #pragma once
-/// What a starting process knows about the origin of its configuration. A cluster_config carries
-/// this along, but hides it from programs, because it is no setting.
+/// The texts from which a configuration was read. A cluster_config carries them along, but hides
+/// them from programs.
 
-#include <understudy/config.hpp>
-
-#include <memory>
-#include <string>
-#include <vector>
+#include "runtime/config_file/shared_settings.hpp"
 
 namespace understudy {
 
-struct start_plan;
-
 struct detail::config_origin {
-  /// All settings of the configuration apart from the nodes, as TOML text. Empty if the
-  /// configuration was not read from a file or a view.
-  std::string shared_settings = {};
-  std::string file_settings = {};  ///< See cluster_config::file_settings().
+  /// All tables of the configuration apart from the nodes. Empty if the configuration was not read
+  /// from a file or a view.
+  shared_settings settings = {};
+  shared_settings file_settings = {};  ///< See cluster_config::file_settings().
   /// The users in the file `users`, as TOML text. Empty if the file has not been read.
   std::string file_users = {};
   bool is_received = false;  ///< See cluster_config::is_received().
   /// Further addresses at which the local node looks for the cluster (the option `--join`).
   std::vector<endpoint> seeds = {};
-  /// How a starting node has chosen its settings. Null in a command.
-  std::shared_ptr<const start_plan> plan = {};
 };
 
 /// Returns an empty origin for a configuration that a program has filled in.

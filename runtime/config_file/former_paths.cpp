@@ -54,13 +54,13 @@ std::string describe_former_path(const toml_reader& from, const std::string& key
 
 }  // namespace
 
-status check_former_paths(const std::string& file, const local_nodes& local,
+status check_former_paths(const toml_document& file, const local_nodes& local,
                           const std::map<std::string, std::string>& overrides) {
   std::string error;
   const auto check = [&error](const toml_reader& from, const std::string& key) {
     if (error.empty()) error = describe_former_path(from, key);
   };
-  (void)toml_document{file}.read([&](const toml_reader& root) {
+  (void)file.read([&](const toml_reader& root) {
     const auto from = root.with_variables();
     for (const auto& node : from.elements_of("node")) {
       if (!local.contains(node.string("name"))) continue;

@@ -15,7 +15,7 @@ namespace understudy {
 /// working directory, or if a new data directory would depend on the target of a link. Skips the
 /// keys of `[[node]]` that the command line has set in `overrides`. Leaves all other errors in
 /// `file` to its reader.
-status check_former_paths(const std::string& file, const local_nodes& local,
+status check_former_paths(const toml_document& file, const local_nodes& local,
                           const std::map<std::string, std::string>& overrides = {});
 
 }  // namespace understudy

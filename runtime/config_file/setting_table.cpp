@@ -56,14 +56,19 @@ const setting_rows<cluster_config>& cluster_keys() {
 
 const setting_rows<timing>& timing_keys() {
   using namespace setting_row;
+  // Timers run at a quarter of a timeout, which must not round to 0 ms.
+  constexpr setting_bounds timeout{4, hour_ms};
+  // A cluster needs a leader to change its settings, so the wait for one must stay bearable.
+  constexpr setting_bounds up_to_a_minute{1, 60'000};
   static const auto& rows = keep_rows<timing>({
       length<milliseconds>("heartbeat_ms", &timing::heartbeat, up_to_an_hour),
-      length<milliseconds>("heartbeat_timeout_ms", &timing::heartbeat_timeout, up_to_an_hour),
+      length<milliseconds>("heartbeat_timeout_ms", &timing::heartbeat_timeout, timeout),
       number("phi_threshold", &timing::phi_threshold, {1, 100}, "8"),
       length<milliseconds>("leader_heartbeat_ms", &timing::leader_heartbeat, up_to_an_hour),
-      length<milliseconds>("election_timeout_min_ms", &timing::election_timeout_min, up_to_an_hour),
+      length<milliseconds>("election_timeout_min_ms", &timing::election_timeout_min,
+                           up_to_a_minute),
       length<milliseconds>("stall_timeout_ms", &timing::stall_timeout, up_to_an_hour),
-      length<milliseconds>("request_timeout_ms", &timing::request_timeout, up_to_an_hour),
+      length<milliseconds>("request_timeout_ms", &timing::request_timeout, timeout),
   });
   return rows;
 }
@@ -346,12 +351,6 @@ const setting_info* find_setting(std::string_view key) {
   for (const auto& each : all_settings())
     if (is_key_of(key, each.table, each.row->name)) return each.row;
   return nullptr;
-}
-
-bool is_retired(std::string_view key) {
-  return std::ranges::any_of(retired_keys, [key](const retired_key& each) {
-    return is_key_of(key, each.table, each.name);
-  });
 }
 
 }  // namespace understudy

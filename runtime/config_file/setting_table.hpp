@@ -64,21 +64,4 @@ const std::vector<listed_setting>& all_settings();
 /// an unknown key, and for a key of the program's own tables.
 const setting_info* find_setting(std::string_view key);
 
-/// A key that an earlier release has accepted. A file may no longer have it, but the settings that
-/// a cluster has stored may.
-struct retired_key {
-  std::string_view table;
-  std::string_view name;
-  std::string_view advice;  ///< The error for a file that has the key.
-};
-
-inline constexpr retired_key retired_keys[] = {
-    {"cluster", "existing", "was removed; delete this key, and write auto_init = false"},
-    {"service", "idempotency_memory",
-     "idempotency keys take a share of memory_max; remove this key"},
-};
-
-/// Returns true if a key such as "service.kv.idempotency_memory" is retired.
-bool is_retired(std::string_view key);
-
 }  // namespace understudy

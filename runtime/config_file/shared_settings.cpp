@@ -1,12 +1,3 @@
-// The settings are kept as TOML text, and this file handles that text in two ways:
-//
-// - To compare or hash two versions, it *flattens* each into a map from dotted keys to values. The
-//   layout and the order of the text then do not matter.
-// - To validate a version, it adds a stand-in node, and runs the reader for ordinary files.
-//
-// A *retired* key or value is one that an earlier release has accepted. A file may no longer have
-// it, but the settings that a cluster has stored may.
-
 #include "runtime/config_file/shared_settings.hpp"
 
 #include "runtime/config_file/common_tables.hpp"
@@ -16,34 +7,16 @@
 #include <xxhash.h>
 
 #include <algorithm>
-#include <map>
-#include <set>
 #include <sstream>
 
 namespace understudy {
 
 namespace {
 
-/// Parses `text`, without the stateless services that stored settings may still have.
-toml::table parse_without_stateless_services(const std::string& text) {
-  auto table = toml::parse(text);
-  auto* services = table["service"].as_table();
-  if (services == nullptr) return table;
-  for (auto each = services->begin(); each != services->end();) {
-    if (each->second.at_path("replication") == "none")
-      each = services->erase(each);
-    else
-      ++each;
-  }
-  return table;
-}
-
-toml::table parse_or_empty(const std::string& text) {
-  try {
-    return parse_without_stateless_services(text);
-  } catch (const toml::parse_error&) {
-    return {};
-  }
+/// Stands for the file name in errors. Never destroyed, because a node may outlive main().
+const std::string& settings_file() {
+  static const auto& name = *new std::string{"the settings"};
+  return name;
 }
 
 /// The first line of settings for which has_references() is true. It never changes.
@@ -52,14 +25,6 @@ constexpr std::string_view references_mark =
 
 bool is_program_table(const toml::key& name) {
   return std::ranges::count(framework_tables(), name.str()) == 0;
-}
-
-std::string settings_text_of(const toml::table& root, bool has_references) {
-  static const auto& no_file = *new std::string{};
-  const auto text = toml_reader{root, "", no_file}.text_without("node");
-  const bool has_program_table = std::any_of(
-      root.begin(), root.end(), [](const auto& each) { return is_program_table(each.first); });
-  return has_references && has_program_table ? std::string{references_mark} + text : text;
 }
 
 /// Replaces the variables in all strings below `value`. Keeps a string whose replacement fails.
@@ -133,12 +98,10 @@ void erase_founding_keys(toml::table* table, const Rows& rows) {
     if (each.effect == takes_effect::at_founding) table->erase(each.name);
 }
 
-/// Returns the values of the settings `text` that nodes take from the cluster, by their keys.
-std::map<std::string, std::string> shared_values_of(const std::string& text) {
-  auto table = parse_or_empty(text);
-  erase_check_commands(table);
+std::map<std::string, std::string> shared_values_of(toml::table root) {
+  erase_check_commands(root);
   std::map<std::string, std::string> values;
-  flatten_settings(table, "", values);
+  flatten_settings(root, "", values);
   // Wherever a service accepts both words, they select the same reads.
   for (auto& [key, value] : values)
     if (key.starts_with("service.") && key.ends_with(".reads") && value == "\"linearizable\"")
@@ -146,39 +109,76 @@ std::map<std::string, std::string> shared_values_of(const std::string& text) {
   return values;
 }
 
-/// Returns the schema that allows exactly the tables of `text`.
-config_schema schema_of_tables(const std::string& text) {
-  const auto table = parse_or_empty(text);
-  return {.services = key_names_of(table["service"].as_table()),
-          .frontend_keys = {},
-          .singletons = key_names_of(table["singleton"].as_table()),
-          .tables = key_names_of(&table)};
+std::uint64_t hash_of_values(const std::map<std::string, std::string>& values) {
+  std::string lines;
+  for (const auto& [key, value] : values)
+    lines += key + "=" + (key == "cluster.users" ? "" : value) + "\n";
+  return lines.empty() ? 0 : XXH3_64bits(lines.data(), lines.size());
 }
 
-result<cluster_config> parse_settings_as(const std::string& text, const config_schema& schema) {
-  static const auto& file = *new std::string("the settings");
-  try {
-    auto table = parse_without_stateless_services(text);
-    if (table.contains("node"))
-      return failure{errc::invalid_config, "the shared settings have no [[node]] tables"};
-    // The reader needs one node, and the shared settings have none.
-    table.insert("node", toml::array{toml::table{{"name", "stand-in"},
-                                                 {"address", "127.0.0.1:1"},
-                                                 {"data", "unused"},
-                                                 {"interface", "unused"}}});
-    return read_received_file({table, "", file}, file, schema, {});
-  } catch (const toml::parse_error&) {
-    return failure{errc::invalid_config, "the settings are not valid TOML"};
-  } catch (const config_error& error) {
-    return failure{errc::invalid_config, error.what()};
+/// Returns the schema that allows exactly the tables of `root`.
+config_schema schema_of_tables(const toml::table& root) {
+  return {.services = key_names_of(root["service"].as_table()),
+          .frontend_keys = {},
+          .singletons = key_names_of(root["singleton"].as_table()),
+          .tables = key_names_of(&root)};
+}
+
+result<cluster_config> read_shared_tables(const toml::table& root,
+                                          const config_schema& schema) try {
+  if (root.contains("node"))
+    return failure{errc::invalid_config, "the shared settings have no [[node]] tables"};
+  return read_framework_tables({root, "", settings_file()}, schema, file_purpose::settings);
+} catch (const config_error& error) {
+  return failure{errc::invalid_config, error.what()};
+}
+
+access_rules read_access_rules(const toml::table& root) {
+  toml::table access{{"name", "unused"}};
+  const auto known_keys = key_names(cluster_keys());
+  // A misspelled access key counts too, and makes the rules invalid.
+  if (const auto* cluster = root["cluster"].as_table())
+    for (const auto& [name, value] : *cluster) {
+      const auto* row = find_setting("cluster." + closest_match(name.str(), known_keys));
+      if (row != nullptr && row->effect == takes_effect::at_once) access.insert(name, value);
+    }
+  auto config = read_shared_tables(toml::table{{"cluster", std::move(access)}}, {});
+  if (!config) return {};
+  return {anonymous_role_of(*config), config->http_hosts, config->http_origins, config->insecure,
+          !config->users.empty()};
+}
+
+void upgrade_service(toml::table& service) {
+  service.erase("idempotency_memory");
+  const auto pattern = service["replication"].value_or(std::string{"leader-follower"});
+  if (pattern == "leaderless" && service["reads"] == "linearizable")
+    service.insert_or_assign("reads", "quorum");
+  // These two had no effect.
+  if (pattern == "leader-follower" && service["acknowledge"] == "async") service.erase("reads");
+  if (pattern != "leader-follower" && service["durability"] == "interval") {
+    service.erase("durability");
+    service.erase("sync_interval_ms");
   }
 }
 
-/// Returns find_retired_values() for `text`, which must be valid TOML.
-std::map<std::string, std::string> retired_values_of(const std::string& text,
-                                                     const timing& timing) {
-  const std::string file = "the settings";
-  return find_retired_values({toml::parse(text), "", file}, timing);
+void upgrade_tables(toml::table& root) {
+  if (auto* cluster = root["cluster"].as_table()) cluster->erase("existing");
+  auto* services = root["service"].as_table();
+  for (const auto& name : key_names_of(services)) {
+    if ((*services)[name]["replication"] == "none") services->erase(name);
+    if (auto* service = (*services)[name].as_table()) upgrade_service(*service);
+  }
+
+  const auto clamp = [&root](const char* key, std::int64_t low, std::int64_t high) {
+    if (auto* value = root["timing"][key].as_integer())
+      value->get() = std::clamp(value->get(), low, high);
+  };
+  clamp("heartbeat_timeout_ms", 4, hour_ms);
+  clamp("request_timeout_ms", 4, hour_ms);
+  clamp("election_timeout_min_ms", 1, 60'000);
+  // These must stay above the request timeout, and within half of the election timeout.
+  clamp("stall_timeout_ms", 5, hour_ms);
+  clamp("leader_heartbeat_ms", 1, 30'000);
 }
 
 /// Returns true if `key` is the table `table`, or lies in it.
@@ -188,18 +188,116 @@ bool is_in_table(const std::string& key, const std::string& table) {
 
 }  // namespace
 
-std::string shared_settings_of(const toml_reader& root) {
-  auto table = parse_or_empty(root.text_without("node"));
-  if (root.expands_variables())
-    for (auto&& [name, each] : table)
-      if (!is_program_table(name)) expand_all_variables(each);
+struct shared_settings::content {
+  std::string text;
+  toml::table root;
+  result<cluster_config> tables = read_shared_tables(root, schema_of_tables(root));
+  access_rules access = read_access_rules(root);
+  std::map<std::string, std::string> values = shared_values_of(root);
+  std::uint64_t hash = hash_of_values(values);
+};
+
+namespace {
+
+shared_settings share_content(shared_settings::content parsed) {
+  return shared_settings{std::make_shared<const shared_settings::content>(std::move(parsed))};
+}
+
+shared_settings parse_settings_text(std::string text, bool is_stored) try {
+  if (text.empty()) return {};
+  auto root = toml::parse(text);
+  if (is_stored) upgrade_tables(root);
+  return share_content({std::move(text), std::move(root)});
+} catch (const toml::parse_error&) {
+  return share_content({std::move(text), toml::table{},
+                        failure{errc::invalid_config, "the settings are not valid TOML"}});
+}
+
+/// Returns the settings with the tables of `root`, and gives them a text.
+shared_settings format_settings(toml::table root, bool has_references) {
+  root.erase("node");
+  const bool has_program_table = std::any_of(
+      root.begin(), root.end(), [](const auto& each) { return is_program_table(each.first); });
+  std::ostringstream text;
+  if (has_references && has_program_table) text << references_mark;
+  text << toml::toml_formatter{root, toml::format_flags::none} << "\n";
+  return share_content({text.str(), std::move(root)});
+}
+
+const toml::table& table_of(const shared_settings& settings) {
+  return settings.root().raw_table();
+}
+
+}  // namespace
+
+access_rules stricter_of(access_rules x, const access_rules& y) {
+  const auto keep_common = [](auto& names, const auto& others) {
+    std::erase_if(names, [&](const auto& each) { return std::ranges::count(others, each) == 0; });
+  };
+  x.anonymous = std::min(x.anonymous, y.anonymous);
+  keep_common(x.http_hosts, y.http_hosts);
+  keep_common(x.http_origins, y.http_origins);
+  return x;
+}
+
+user_role anonymous_role_of(const cluster_config& cluster) {
+  // By default, a cluster without users is open, and one with users requires a login.
+  return parse_user_role(cluster.anonymous)
+      .value_or(cluster.users.empty() ? user_role::operate : user_role::none);
+}
+
+shared_settings::shared_settings() {
+  static const auto& none = *new shared_settings{share_content({"", toml::table{}})};
+  content_ = none.content_;
+}
+
+const std::string& shared_settings::text() const {
+  return content_->text;
+}
+
+toml_reader shared_settings::root() const {
+  return {content_->root, "", settings_file()};
+}
+
+const result<cluster_config>& shared_settings::tables() const {
+  return content_->tables;
+}
+
+const access_rules& shared_settings::access() const {
+  return content_->access;
+}
+
+const std::map<std::string, std::string>& shared_settings::values() const {
+  return content_->values;
+}
+
+std::uint64_t shared_settings::hash() const {
+  return content_->hash;
+}
+
+bool shared_settings::has_references() const {
+  return text().starts_with(references_mark);
+}
+
+shared_settings parse_settings(std::string text) {
+  return parse_settings_text(std::move(text), /*is_stored=*/false);
+}
+
+shared_settings upgrade_stored(std::string text) {
+  return parse_settings_text(std::move(text), /*is_stored=*/true);
+}
+
+shared_settings shared_settings_of(const toml_reader& file) {
+  auto table = file.raw_table();
+  for (auto&& [name, each] : table)
+    if (!is_program_table(name)) expand_all_variables(each);
   if (auto* services = table["service"].as_table())
     for (auto&& [name, each] : *services) erase_founding_keys(each.as_table(), service_keys());
   erase_founding_keys(table["cluster"].as_table(), cluster_keys());
   // The settings have no addresses, from which a node that joins could derive the same default.
-  if (const auto profile = default_profile_of(root); profile != "local")
+  if (const auto profile = default_profile_of(file.with_variables()); profile != "local")
     if (auto* cluster = table["cluster"].as_table()) cluster->insert("profile", profile);
-  return settings_text_of(table, /*has_references=*/true);
+  return format_settings(std::move(table), /*has_references=*/true);
 }
 
 const std::vector<std::string>& framework_tables() {
@@ -208,65 +306,39 @@ const std::vector<std::string>& framework_tables() {
   return names;
 }
 
-bool has_references(const std::string& text) {
-  return text.starts_with(references_mark);
-}
-
-std::string with_references(const std::string& stored, const std::string& file) {
-  if (has_references(stored) || file.find("${") == std::string::npos) return stored;
-  const auto source = parse_or_empty(file);
-  const auto before = parse_or_empty(stored);
-  auto table = before;
+shared_settings with_references(const shared_settings& stored, const shared_settings& file) {
+  if (stored.has_references() || file.text().find("${") == std::string::npos) return stored;
+  const auto& source = table_of(file);
+  auto table = table_of(stored);
   for (auto&& [name, each] : table)
     if (is_program_table(name) && source.contains(name)) copy_references(*source.get(name), each);
-  return table == before ? stored : settings_text_of(table, /*has_references=*/true);
+  if (table == table_of(stored)) return stored;
+  return format_settings(std::move(table), /*has_references=*/true);
 }
 
-std::uint64_t hash_with_values(const std::string& file) {
-  auto table = parse_or_empty(file);
+std::uint64_t hash_with_values(const shared_settings& file) {
+  auto table = table_of(file);
   for (auto&& [name, each] : table)
     if (is_program_table(name)) expand_all_variables(each);
-  return hash_settings(settings_text_of(table, /*has_references=*/false));
+  return hash_of_values(shared_values_of(std::move(table)));
 }
 
-result<cluster_config> parse_shared_settings(const std::string& text) {
-  return parse_settings_as(text, schema_of_tables(text));
-}
-
-result<cluster_config> parse_access_settings(const std::string& text) {
-  const auto table = parse_or_empty(text);
-  toml::table access{{"name", "stand-in"}};
-  std::vector<std::string> known_keys;
-  std::set<std::string> access_keys;
-  for (const auto& each : cluster_keys()) {
-    known_keys.emplace_back(each.name);
-    if (each.effect == takes_effect::at_once) access_keys.emplace(each.name);
-  }
-
-  // A misspelled access key counts too, and makes the result invalid.
-  if (const auto* cluster = table["cluster"].as_table())
-    for (const auto& [name, value] : *cluster)
-      if (access_keys.contains(closest_match(name.str(), known_keys))) access.insert(name, value);
-  const toml::table root{{"cluster", std::move(access)}};
-  return parse_shared_settings(settings_text_of(root, /*has_references=*/false));
-}
-
-bool has_tables_besides_cluster(const std::string& text) {
-  const auto table = parse_or_empty(text);
+bool has_tables_besides_cluster(const shared_settings& settings) {
+  const auto& table = table_of(settings);
   return table.size() > (table.contains("cluster") ? 1u : 0u);
 }
 
-status check_added_tables(const std::string& previous, const std::string& next,
+status check_added_tables(const shared_settings& previous, const shared_settings& next,
                           const config_schema& schema) {
   // Narrow the tables of `next` to the known ones, so that the reader reports any other.
-  const auto before = schema_of_tables(previous);
-  auto allowed = schema_of_tables(next);
+  const auto before = schema_of_tables(table_of(previous));
+  auto allowed = schema_of_tables(table_of(next));
   for (const auto names :
        {&config_schema::services, &config_schema::singletons, &config_schema::tables})
     std::erase_if(allowed.*names, [&](const std::string& name) {
       return std::ranges::count(before.*names, name) + std::ranges::count(schema.*names, name) == 0;
     });
-  const auto parsed = parse_settings_as(next, allowed);
+  const auto parsed = read_shared_tables(table_of(next), allowed);
   return parsed ? status{done{}} : parsed.error();
 }
 
@@ -289,14 +361,12 @@ std::string settings_difference::describe() const {
   return key + ": " + shown(before) + " -> " + shown(after);
 }
 
-std::vector<settings_difference> compare_settings(const std::string& before,
-                                                  const std::string& after) {
-  auto old_values = shared_values_of(before);
-  auto new_values = shared_values_of(after);
-  // Give `old_values` the keys of both texts. An empty value means that the key is not set.
+std::vector<settings_difference> compare_settings(const shared_settings& before,
+                                                  const shared_settings& after) {
+  auto old_values = before.values();
+  auto new_values = after.values();
+  // Give `old_values` the keys of both versions. An empty value means that the key is not set.
   for (const auto& each : new_values) old_values.try_emplace(each.first);
-
-  std::erase_if(old_values, [](const auto& each) { return is_retired(each.first); });
 
   std::vector<settings_difference> differences;
   for (const auto& [key, value] : old_values) {
@@ -308,16 +378,9 @@ std::vector<settings_difference> compare_settings(const std::string& before,
   return differences;
 }
 
-std::uint64_t hash_settings(const std::string& text) {
+std::string start_values_of(const shared_settings& settings, const cluster_config* node) {
   std::string lines;
-  for (const auto& each : compare_settings("", text))
-    lines += each.key + "=" + (each.key == "cluster.users" ? "" : each.after) + "\n";
-  return lines.empty() ? 0 : XXH3_64bits(lines.data(), lines.size());
-}
-
-std::string start_values_of(const std::string& text, const cluster_config* node) {
-  std::string lines;
-  for (const auto& each : compare_settings("", text)) {
+  for (const auto& each : compare_settings({}, settings)) {
     const bool is_used = node == nullptr || each.is_used_by(*node);
     if (is_used && !each.is_live()) lines += each.key + "=" + each.after + "\n";
   }
@@ -330,59 +393,55 @@ std::vector<std::string> keys_of(const std::vector<settings_difference>& differe
   return keys;
 }
 
-std::string with_missing_tables(const std::string& text, const std::string& source,
-                                const char* kind, const std::vector<std::string>& names) {
-  auto merged = parse_or_empty(text);
-  const auto from = parse_or_empty(source);
+shared_settings with_missing_tables(const shared_settings& settings, const shared_settings& source,
+                                    const char* kind, const std::vector<std::string>& names) {
+  auto merged = table_of(settings);
   bool has_changed = false;
   for (const auto& name : names) {
-    const auto* table = from[kind][name].as_table();
+    const auto* table = table_of(source)[kind][name].as_table();
     if (table == nullptr) continue;
 
-    // insert() never replaces, so the tables that `text` has already stay as they are.
+    // insert() never replaces, so the tables that `settings` have already stay as they are.
     merged.insert(kind, toml::table{});
     auto* tables = merged[kind].as_table();
     if (tables == nullptr) continue;
     const bool is_added = tables->insert(name, *table).second;
     if (is_added) has_changed = true;
   }
-  return has_changed ? settings_text_of(merged, has_references(text)) : text;
+  return has_changed ? format_settings(std::move(merged), settings.has_references()) : settings;
 }
 
-std::string with_removed_services(const std::string& next, const std::string& previous) {
+shared_settings with_removed_services(const shared_settings& next,
+                                      const shared_settings& previous) {
   return with_missing_tables(next, previous, "service",
-                             key_names_of(parse_or_empty(previous)["service"].as_table()));
+                             key_names_of(table_of(previous)["service"].as_table()));
 }
 
-std::string without_service(const std::string& text, const std::string& name) {
-  auto table = parse_or_empty(text);
+shared_settings without_service(const shared_settings& settings, const std::string& name) {
+  auto table = table_of(settings);
   auto* services = table["service"].as_table();
-  if (services == nullptr || services->erase(name) == 0) return text;
+  if (services == nullptr || services->erase(name) == 0) return settings;
   if (services->empty()) table.erase("service");
-  return settings_text_of(table, has_references(text));
+  return format_settings(std::move(table), settings.has_references());
 }
 
 bool has_same_layout(const service_config& x, const service_config& y) {
   return x.replication == y.replication && x.partitions == y.partitions;
 }
 
-result<cluster_config> check_settings_change(const std::string& previous, const std::string& next) {
-  auto after = parse_shared_settings(next);
-  auto before = parse_shared_settings(previous);
+status check_settings_change(const shared_settings& previous, const shared_settings& next) {
+  if (!next.tables()) return next.tables().error();
   // Settings that cannot be parsed put no restriction on their successor.
-  if (!after || !before) return after;
-  if (before->name != after->name)
+  if (!previous.tables()) return done{};
+  const auto& before = *previous.tables();
+  const auto& after = *next.tables();
+  if (before.name != after.name)
     return failure{errc::invalid_config,
-                   "the cluster's name is " + before->name + ", and cannot change; check the file"};
-
-  // A change must not introduce a retired value. Settings that have one already may keep that one.
-  const auto kept = retired_values_of(previous, before->timing);
-  for (const auto& [key, error] : retired_values_of(next, after->timing))
-    if (!kept.contains(key)) return failure{errc::invalid_config, error};
+                   "the cluster's name is " + before.name + ", and cannot change; check the file"};
 
   // The files of a service depend on its pattern and its partitions.
-  for (const auto& each : before->services) {
-    const auto* changed = after->find_service(each.name);
+  for (const auto& each : before.services) {
+    const auto* changed = after.find_service(each.name);
     if (changed == nullptr || has_same_layout(each, *changed)) continue;
     return failure{errc::invalid_config,
                    "\"" + each.name + "\" has replication = \"" +
@@ -393,7 +452,7 @@ result<cluster_config> check_settings_change(const std::string& previous, const 
                        "and the same partitions or a multiple; if you do not need the records, go "
                        "back to a version without the service, and run `services delete`"};
   }
-  return after;
+  return done{};
 }
 
 }  // namespace understudy

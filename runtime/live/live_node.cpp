@@ -145,14 +145,15 @@ status live_node::start_links(const cluster_config& cluster, const node_config& 
 }
 
 /// Gives `context` its users and shared settings.
-status live_node::follow_settings(node_context& context, const cluster_config& cluster) {
+status live_node::follow_settings(node_context& context, const cluster_config& cluster,
+                                  const start_plan& plan) {
   context.access.users =
       std::make_shared<user_directory>(context.ports.clock, context.ports.log, context.metrics);
 
   // With shared settings, the users come from the cluster view.
-  if (!origin_of(cluster).shared_settings.empty()) {
+  if (!origin_of(cluster).settings.empty()) {
     context.access.settings = std::make_shared<node_settings>(
-        cluster, load_repair(*disk_), context.access.users, context.ports.log);
+        cluster, plan, load_repair(*disk_), context.access.users, context.ports.log);
     if (context.view()->generation() > 0) context.access.settings->follow(*context.view());
     return done{};
   }
@@ -259,7 +260,8 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
   context->access.certificates = certificates;
 
   // Connect last, because a peer's handshake may arrive at once, and reads the whole context.
-  if (auto followed = live->follow_settings(*context, cluster); !followed) return followed.error();
+  if (auto followed = live->follow_settings(*context, cluster, options.plan); !followed)
+    return followed.error();
   if (auto connected = live->connect(*context, cluster, self_config, options); !connected)
     return connected.error();
   if (certificates)

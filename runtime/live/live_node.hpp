@@ -11,6 +11,7 @@
 #include "runtime/live/net/links/local_network.hpp"
 #include "runtime/live/output/live_log_sink.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/settings/start_plan.hpp"
 
 #include <caf/actor.hpp>
 
@@ -42,6 +43,7 @@ struct live_node_options {
   std::function<void(const std::string&)> on_stall;  ///< See stall_detector.hpp.
   bool records_crashes = true;  ///< If false, the node installs no signal handlers.
   unsigned threads = 1;         ///< For parallel handlers, including the event loop.
+  start_plan plan;              ///< How the node has chosen its settings.
 };
 
 class live_node {
@@ -66,7 +68,8 @@ class live_node {
   explicit live_node(live_system& system);
   status connect(node_context& context, const cluster_config& cluster,
                  const node_config& self_config, const live_node_options& options);
-  status follow_settings(node_context& context, const cluster_config& cluster);
+  status follow_settings(node_context& context, const cluster_config& cluster,
+                         const start_plan& plan);
   void start_watchdog();
   status start_links(const cluster_config& cluster, const node_config& self_config);
 

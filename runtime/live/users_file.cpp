@@ -1,5 +1,6 @@
 #include "runtime/live/users_file.hpp"
 
+#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 

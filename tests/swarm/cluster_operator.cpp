@@ -68,8 +68,10 @@ bool refuses_file(deployment& cluster, const std::string& name, const std::strin
 bool has_refused_file(deployment& cluster, const std::string& name) {
   const auto node = cluster.world().node(name).context();
   if (!node) return false;
-  const auto facts =
-      metadata::facts_about_file(node->access.settings->plan(), *cluster.view(), node->id);
+  const auto& settings = *node->access.settings;
+  const auto view = cluster.view();
+  const auto facts = metadata::facts_about_file(settings.plan(), *view,
+                                                settings.parse(view->settings.text), node->id);
   return facts.age == file_age::is_new && !facts.refusal.empty();
 }
 
@@ -409,7 +411,7 @@ void cluster_operator::apply_settings() {
   const auto before = cluster_.view()->settings;
   const versioned_text next{file.parse()->file_settings(), before.version};
   names changes;
-  for (const auto& each : compare_settings(before.text, next.text))
+  for (const auto& each : compare_settings(upgrade_stored(before.text), parse_settings(next.text)))
     changes.push_back(each.describe());
   send(fmt::format("settings apply {}", fmt::join(changes, ", ")),
        [&](auto command) { write_text(next, command.initUpdateShared().initSettings()); });
@@ -475,8 +477,7 @@ std::string cluster_operator::find_outdated_node() {
           !cluster_.damage.has_lost_commits)
         return name + " lacks the last change of the user " + user;
     if (const auto& file = node->access.settings->plan().file;
-        file.is_applied &&
-        cluster_.view()->find(node->id)->file_hash != hash_settings(file.settings))
+        file.is_applied && cluster_.view()->find(node->id)->file_hash != file.settings.hash())
       return name + " has not applied its file";
     const bool is_deleted = cluster_.view()->deleted_services.contains("counter") &&
                             !cluster_.view()->placements.contains("counter");

@@ -25,16 +25,19 @@ void tighten(replica_limits& limits) {
 }
 
 const std::string& settings_text_of(const cluster_config& config) {
-  return origin_of(config).shared_settings;
+  return origin_of(config).settings.text();
 }
 
 own_settings own_settings_of(const std::string& name, const machine& host,
                              const cluster_config& listed) {
+  const auto& origin = origin_of(listed);
   own_settings own{.name = name,
                    .keys = host.file.nodes.at(name),
                    .is_witness = host.is_witness || listed.find_node(name)->is_witness,
-                   .file = listed.file,
-                   .file_settings = listed.file_settings()};
+                   .file = {.path = listed.file,
+                            .settings = origin.file_settings,
+                            .users = origin.file_users,
+                            .listed_users = origin.file_users}};
   for (auto& each : own.keys) std::erase(each.second, '\'');
   return own;
 }
@@ -60,7 +63,7 @@ class database_user final : public understudy::actor {
 };
 
 /// Gives a node that has no actor yet the parts that make_live_node() takes from `config`.
-void apply_config(node_context& node, const cluster_config& config) {
+void apply_config(node_context& node, const cluster_config& config, const start_plan& plan) {
   cluster_view listed;
   for (const auto& each : config.nodes) listed.nodes.push_back({node_id_of(each.name), each.name});
   std::ranges::sort(listed.nodes, {}, &peer::name);
@@ -74,7 +77,7 @@ void apply_config(node_context& node, const cluster_config& config) {
   node.access.users =
       std::make_shared<user_directory>(node.ports.clock, node.ports.log, node.metrics);
   node.access.settings =
-      std::make_shared<node_settings>(config, repair{}, node.access.users, node.ports.log);
+      std::make_shared<node_settings>(config, plan, repair{}, node.access.users, node.ports.log);
   if (node.view()->generation() > 0) node.access.settings->follow(*node.view());
 }
 
@@ -264,7 +267,7 @@ caf::actor deployment::boot(caf::actor_system& system, const starting_node_ptr& 
   }
   if (std::ranges::count(versions_, settings_text_of(started), settings_text_of) == 0)
     versions_.push_back(started);
-  apply_config(*node, started);
+  apply_config(*node, started, start.plan());
   if (is_foreign) {
     for (auto& each : started.services) each.addresses.reset();
     return make_program(application, started)(system, node);
@@ -348,13 +351,12 @@ result<cluster_config> deployment::configure(const node_context& node, const clu
     known = fetched;
   }
   if (!known) {
-    auto seed = listed;
-    start.configure_seed(seed);
-    return seed;
+    start.plan_seed(listed);
+    return listed;
   }
   const auto own = own_settings_of(node.name, host, listed);
   const bool is_stored = stored || host.joined;
-  const auto config = start.configure({*known, is_stored, own, listed, node.ports.disk.get()});
+  const auto config = start.configure(own, *known, is_stored, node.ports.disk.get());
   return config && !host.joined ? with_nodes_of_file(*config, listed) : config;
 }
 

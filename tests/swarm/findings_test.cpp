@@ -550,7 +550,7 @@ TEST(Findings, EachNodeRecordsItsLastGoodSettings) {
   for (const auto& each : cluster.members()) {
     world.node(each).restart();
     world.run_for(3s);
-    EXPECT_THAT(load_last_good_settings(*world.node(each).context()->ports.disk),
+    EXPECT_THAT(load_last_good_settings(*world.node(each).context()->ports.disk).text(),
                 testing::HasSubstr("retain_seconds"))
         << each;
   }

@@ -189,8 +189,10 @@ class rollback_drill {
 
   std::string find_other_settings() {
     const auto stored = cluster_.view()->settings;
-    const auto wanted = with_removed_services(good_.parse()->file_settings(), stored.text);
-    if (const auto changes = compare_settings(stored.text, wanted); !changes.empty())
+    const auto values = upgrade_stored(stored.text);
+    const auto wanted =
+        with_removed_services(parse_settings(good_.parse()->file_settings()), values);
+    if (const auto changes = compare_settings(values, wanted); !changes.empty())
       return "the cluster's settings differ from the good file\n  " + changes.front().describe();
     for (const auto& name : cluster_.members()) {
       auto& node = cluster_.world().node(name);

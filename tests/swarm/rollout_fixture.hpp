@@ -67,8 +67,8 @@ class Rollout : public testing::Test {
   /// Returns how the cluster's settings differ from those of its creation.
   std::string changes() {
     std::string text;
-    for (const auto& each :
-         compare_settings(cluster_->config().file_settings(), cluster_->view()->settings.text))
+    for (const auto& each : compare_settings(parse_settings(cluster_->config().file_settings()),
+                                             upgrade_stored(cluster_->view()->settings.text)))
       text += each.key + "=" + each.after;
     return text;
   }

@@ -448,7 +448,7 @@ TEST_F(ShortTimeout, OfElectionsInTheFileOfOneNodeStopsItsRollout) {
   EXPECT_EQ(changes(), "");
   EXPECT_EQ(unready_nodes(), "c");
   EXPECT_THAT(cluster_->console().unready_reason("c"), testing::HasSubstr(refusal));
-  EXPECT_THAT(load_last_good_settings(*node("c").context()->ports.disk),
+  EXPECT_THAT(load_last_good_settings(*node("c").context()->ports.disk).text(),
               testing::Not(testing::HasSubstr("election_timeout_min_ms")));
   restart_with("c", plan_.file);
   expect_previous_settings();

@@ -179,7 +179,8 @@ class trial {
     std::uint64_t bytes = 0;
     for (const auto& name : world().nodes())
       bytes = std::max(bytes, world().node(name).disk().used_bytes());
-    const auto rate = parse_shared_settings(cluster_.view()->settings.text)->moves.bytes_per_second;
+    const auto settings = upgrade_stored(cluster_.view()->settings.text);
+    const auto rate = (*settings.tables()).moves.bytes_per_second;
     return std::chrono::seconds{bytes * world().nodes().size() / rate};
   }
 

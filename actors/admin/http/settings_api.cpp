@@ -105,14 +105,16 @@ void replace_users(const routed_request& call) {
 
 void replace_settings(const routed_request& call, bool only_checks) {
   const std::string wanted = call.body<message::SharedText>().getText();
-  const auto current = replaced_text(call, parse_shared_settings(wanted));
+  const auto parsed = parse_settings(wanted);
+  const auto current = replaced_text(call, parsed.tables());
   if (!current) return;
   call.access.audit(
       "POST " + call.request.path + " " + describe_settings_change(current->text, wanted),
       call.reply);
 
   // The text parses, but the running cluster must also be able to make this change.
-  const versioned_text next{with_removed_services(wanted, current->text), current->version};
+  const versioned_text next{with_removed_services(parsed, upgrade_stored(current->text)).text(),
+                            current->version};
   const auto valid =
       call.node->access.settings->check(*call.node->view(), next, call.is_true("new_tables"));
   if (!valid) return call.reply.send(conflict_response(valid.error()));

@@ -3,7 +3,6 @@
 #include "actors/cluster/metadata/placement/planner.hpp"
 #include "actors/failover/active_passive/addresses/address_follows_leader.hpp"
 #include "runtime/config_file/config_origin.hpp"
-#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/cluster/priorities.hpp"
 
 #include <algorithm>
@@ -31,12 +30,12 @@ bool runs_group(const cluster_config& config, const std::string& name) {
 
 cluster_view configured_view(cluster_view base, const cluster_config& config) {
   ++base.version;
-  base.settings = {origin_of(config).shared_settings};
+  base.settings = {origin_of(config).settings.text()};
   base.users = {origin_of(config).file_users};
   base.rebuild_after_ms = static_cast<std::uint32_t>(config.moves.rebuild_after.count());
   base.is_provisional = true;
   base.is_upgraded = true;
-  base.file_hash = hash_settings(origin_of(config).shared_settings);
+  base.file_hash = origin_of(config).settings.hash();
 
   // The first view assumes that all nodes have the same file.
   for (auto& each : base.nodes) {

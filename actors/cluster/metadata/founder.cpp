@@ -354,8 +354,8 @@ class founder final : public node_actor {
     // The cluster takes the initiator's files, so the nodes, settings and users must be the same.
     if (read_names(request.getNodes()) != names_ || initiator != names_.front())
       return failure{errc::invalid_config, describe_other_file(initiator)};
-    if (const auto differences =
-            compare_settings(request.getSettings(), node().view()->settings.text);
+    if (const auto differences = compare_settings(upgrade_stored(request.getSettings()),
+                                                  upgrade_stored(node().view()->settings.text));
         !differences.empty())
       return failure{errc::invalid_config, "the files of " + initiator + " and " + node().name +
                                                " differ in " + differences.front().key +

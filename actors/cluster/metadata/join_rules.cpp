@@ -150,9 +150,11 @@ std::string lower_case_host(std::string host) {
 std::vector<std::string> permitted_hosts(const cluster_view& view, const peer& node) {
   auto hosts = node.certified_hosts;
   hosts.insert(hosts.end(), {"localhost", "127.0.0.1", "::1"});
-  if (auto settings = parse_shared_settings(view.settings.text)) {
-    const auto names = node_certificate_names(*settings, settings->nodes.front());
-    hosts.insert(hosts.end(), names.begin(), names.end());
+  if (auto settings = upgrade_stored(view.settings.text).tables()) {
+    hosts.insert(hosts.end(), settings->http_hosts.begin(), settings->http_hosts.end());
+    for (const auto& service : settings->services)
+      if (service.addresses)
+        for (const auto& each : service.addresses->addresses) hosts.push_back(address_text(each));
   }
   std::ranges::transform(hosts, hosts.begin(), lower_case_host);
   return hosts;

@@ -15,7 +15,6 @@
 #include "actors/cluster/metadata/configured_view.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/config_origin.hpp"
-#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"
 #include "runtime/node/cluster/priorities.hpp"
@@ -126,8 +125,8 @@ class node_announcer final : public node_actor {
   /// which are the ones in effect. An operator might otherwise expect an edit to work.
   void report_file_differences() const {
     const auto shared = node().access.settings->current();
-    const auto& own = cluster_->file_settings();
-    const auto& used = shared->settings.text;
+    const auto& own = origin_of(*cluster_).file_settings;
+    const auto& used = shared->values;
     // A file for `run --join` needs only the cluster's name.
     const bool is_whole_file = has_tables_besides_cluster(own) || !has_tables_besides_cluster(used);
     const auto keys = keys_of(compare_settings(used, with_removed_services(own, used)));
@@ -160,7 +159,7 @@ class node_announcer final : public node_actor {
     own.file_hash = known.file_hash;
     own.keeps_writes = known.keeps_writes;
     if (own.is_witness) own.host.clear();
-    // The next start recognizes by the entry that the file opens a port (node_start.cpp).
+    // The next start recognizes by the entry that the file opens a port (start_rules.cpp).
     if (node().access.settings->is_restricted_by_file()) {
       own.admin = known.admin;
       own.frontends = known.frontends;
@@ -283,10 +282,12 @@ class node_announcer final : public node_actor {
     for (const auto& [name, group] : wanted_.placements)
       if (!view.placements.contains(name)) groups.push_back(name);
     for (const auto& each : cluster_->services) services.push_back(each.name);
-    const auto& own = origin_of(*cluster_).shared_settings;
-    const auto text =
-        with_missing_tables(with_missing_tables(view.settings.text, own, "service", services), own,
-                            "singleton", groups);
+    const auto& own = origin_of(*cluster_).settings;
+    const auto& settings = node().access.settings;
+    const auto stored =
+        settings ? settings->parse(view.settings.text) : upgrade_stored(view.settings.text);
+    const auto with_services = with_missing_tables(stored, own, "service", services);
+    const auto text = with_missing_tables(with_services, own, "singleton", groups).text();
     if (groups.empty() && text == view.settings.text) {
       groups_checked_in_ = view.version;
       node().notices->replace(name(), {});

@@ -47,7 +47,7 @@ status delete_service(cluster_view& view, const std::string& name, const command
   const auto placed = view.placements.find(name);
   const bool is_placed =
       placed != view.placements.end() && !placed->second.is_lease() && name != metadata_group_name;
-  const auto settings = without_service(view.settings.text, name);
+  const auto settings = without_service(upgrade_stored(view.settings.text), name).text();
   const bool has_table = settings != view.settings.text;
 
   // A repeated command finds the service deleted.

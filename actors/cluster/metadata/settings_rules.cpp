@@ -1,10 +1,8 @@
 #include "actors/cluster/metadata/settings_rules.hpp"
 
 #include "actors/cluster/metadata/node_rules.hpp"
-#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
-#include "runtime/node/settings/access_rules.hpp"
-#include "runtime/node/settings/user_directory.hpp"
+#include "runtime/node/settings/received_config.hpp"
 
 #include <fmt/format.h>
 
@@ -38,8 +36,8 @@ failure needs_upgrade(const std::string& feature) {
 }
 
 /// Returns true if a user or the anonymous clients have the role `monitor`.
-bool uses_monitor_role(const cluster_view& view) {
-  if (access_rules_of(view.settings.text).anonymous == user_role::monitor) return true;
+bool uses_monitor_role(const cluster_view& view, const shared_settings& settings) {
+  if (settings.access().anonymous == user_role::monitor) return true;
   const auto table = user_table::parse(view.users.text, "the users");
   const auto is_monitor = [](const auto& each) { return each.second.role == user_role::monitor; };
   return table && std::ranges::any_of((*table).users(), is_monitor);
@@ -61,33 +59,31 @@ status update_users(cluster_view& view, const versioned_text& next) {
   return done{};
 }
 
-/// Returns true if the new settings in `view` omit the timing profile that `previous` has, although
+/// Returns true if the settings `next` omit the timing profile that `previous` has, although
 /// the cluster spans several machines. The profile would then fall back to "local", which is meant
 /// for one machine: the shared settings have no addresses from which to derive a better default.
-bool drops_needed_profile(const cluster_view& view, const std::string& previous) {
+bool drops_needed_profile(const cluster_view& view, const shared_settings& previous,
+                          const shared_settings& next) {
   const auto is_remote = [](const peer& node) {
     const auto address = parse_endpoint(node.address);
     return address && !(*address).is_loopback();
   };
   return std::ranges::any_of(view.nodes, is_remote) &&
-         std::ranges::any_of(compare_settings(previous, view.settings.text), [](const auto& each) {
-           return each.key == "cluster.profile" && each.after.empty();
-         });
+         previous.values().contains("cluster.profile") &&
+         !next.values().contains("cluster.profile");
 }
 
-/// Fails if the change from the settings `previous` to `config` would open the cluster by an
+/// Fails if the change from the settings `before` to `config` would open the cluster by an
 /// omission, or lock out every operator. `is_file` is true for the commit of a node's file.
-status check_access_change(const cluster_view& view, const std::string& previous,
+status check_access_change(const cluster_view& view, const cluster_config& before,
                            const cluster_config& config, bool is_file) {
-  auto before = parse_shared_settings(previous);
-  if (!before) return done{};
-  const bool was_open = anonymous_role_of(*before) == user_role::operate;
+  const bool was_open = anonymous_role_of(before) == user_role::operate;
 
   // A file without the keys `users` and `anonymous` opens the cluster to everybody, which is
   // probably a mistake. It is deliberate if the settings newly say `insecure`, as in a rollback to
   // the time before TLS. A node's changed file need only say so, or a rollout of users could never
   // be rolled back.
-  const bool is_deliberate = config.insecure && (is_file || !before->insecure);
+  const bool is_deliberate = config.insecure && (is_file || !before.insecure);
   const bool omits_access_keys = config.anonymous.empty() && config.users.empty();
   if (!was_open && !is_deliberate && omits_access_keys)
     return failure{errc::invalid_config,
@@ -107,11 +103,11 @@ status check_access_change(const cluster_view& view, const std::string& previous
 /// Refuses to shorten the election timeout so far that the votes would come too late. A node starts
 /// well with such a value, so it would never fall back. Once all nodes ran it, no leader could
 /// commit a correction.
-status check_election_timeout(const std::string& previous, const timing& next,
+status check_election_timeout(const shared_settings& previous, const timing& next,
                               const std::optional<vote_time>& slowest) {
   if (slowest && next.election_timeout_min > slowest->length) return done{};
-  auto before = parse_shared_settings(previous);
-  if (!before || before->timing.election_timeout_min <= next.election_timeout_min) return done{};
+  const auto& before = previous.tables();
+  if (!before || (*before).timing.election_timeout_min <= next.election_timeout_min) return done{};
   if (!slowest)
     return failure{errc::conflict,
                    "a shorter election timeout must fit the round trips, which the cluster is "
@@ -124,37 +120,41 @@ status check_election_timeout(const std::string& previous, const timing& next,
                   slowest->length / std::chrono::milliseconds{1})};
 }
 
-status update_settings(cluster_view& view, versioned_text next, bool is_file,
+/// Replaces the settings `previous` of `view` by `next`, which are those of `change`.
+status update_settings(cluster_view& view, const shared_settings& previous,
+                       const shared_settings& next, const shared_change& change,
                        const std::optional<vote_time>& slowest) {
-  const auto previous = view.settings.text;
-  if (!next.text.empty()) next.text = with_removed_services(next.text, previous);
-  const auto changed = compare_and_set(view.settings, next, view.version);
+  const auto changed =
+      compare_and_set(view.settings, {next.text(), change.settings_version}, view.version);
   if (!changed) return changed.error();
   if (!*changed) return done{};
 
   // The view has the new text already. After a rejection, the caller discards the view.
-  auto config = check_settings_change(previous, next.text);
-  if (!config) return config.error();
-  if (drops_needed_profile(view, previous))
+  if (auto valid = check_settings_change(previous, next); !valid) return valid;
+  const auto& config = *next.tables();
+  if (drops_needed_profile(view, previous, next))
     return failure{errc::invalid_config,
                    "cluster.profile is missing, but the nodes are not on loopback; set the profile "
                    "that `settings show` prints"};
-  if (auto fits = check_election_timeout(previous, config->timing, slowest); !fits) return fits;
+  if (auto fits = check_election_timeout(previous, config.timing, slowest); !fits) return fits;
 
   // The planner reads these two settings from the view.
-  view.rebuild_after_ms = static_cast<std::uint32_t>(config->moves.rebuild_after.count());
-  for (const auto& each : config->services) {
+  view.rebuild_after_ms = static_cast<std::uint32_t>(config.moves.rebuild_after.count());
+  for (const auto& each : config.services) {
     const auto group = view.placements.find(each.name);
     if (group == view.placements.end() || group->second.replication_factor == each.replicas)
       continue;
     if (auto set = set_replication_factor(view, each.name, group->second, each.replicas); !set)
       return set;
   }
-  return check_access_change(view, previous, *config, is_file);
+  if (!previous.tables()) return done{};
+  return check_access_change(view, *previous.tables(), config, change.file_hash != 0);
 }
 
+using placement_list = capnp::List<message::ClusterView::Placement>::Reader;
+
 /// Places those of the `wanted` groups that the view lacks.
-status add_groups(cluster_view& view, capnp::List<message::ClusterView::Placement>::Reader wanted) {
+status add_groups(cluster_view& view, placement_list wanted) {
   std::vector<std::pair<std::string, cluster_view::placement>> groups;
   for (const auto each : wanted) groups.emplace_back(each.getGroup(), read_placement(each));
   // A group of virtual addresses takes its nodes from its service, which must be placed first.
@@ -187,7 +187,7 @@ status add_groups(cluster_view& view, capnp::List<message::ClusterView::Placemen
 file_age age_of(const start_plan& plan, const cluster_view& view, node_id node) {
   if (!plan.file.is_applied) return file_age::not_applied;
   if (!plan.file.error.empty()) return file_age::is_new;
-  const auto hash = hash_settings(plan.file.settings);
+  const auto hash = plan.file.settings.hash();
   const auto* known = view.find(node);
   const auto recorded = known != nullptr ? known->file_hash : 0;
   if (hash == recorded) return file_age::recorded;
@@ -199,37 +199,39 @@ file_age age_of(const start_plan& plan, const cluster_view& view, node_id node) 
   return has_changed && hash != view.file_hash ? file_age::is_new : file_age::unrecorded;
 }
 
-/// Applies `change` to a copy of the view, so that this check has the controller's rules.
-status check_change(cluster_view view, const file_change& change) {
-  capnp::MallocMessageBuilder arena;
-  auto command = arena.initRoot<message::ClusterCommand::Shared>();
-  write_change(change, command);
-  return update_shared(view, command.asReader());
+/// Applies `change` to `view`, whose settings are `stored`, and places the `groups` that it lacks.
+status apply_change(cluster_view& view, const shared_settings& stored, const shared_change& change,
+                    placement_list groups = {}, const std::optional<vote_time>& slowest = {}) {
+  const bool allows_monitor = view.is_upgraded || uses_monitor_role(view, stored);
+  const auto next =
+      change.settings.empty() ? stored : with_removed_services(change.settings, stored);
+
+  // The users come first, because the new settings may require an operator among them.
+  auto updated = update_users(view, change.users);
+  if (updated && !change.settings.empty())
+    updated = update_settings(view, stored, next, change, slowest);
+  if (updated) updated = add_groups(view, groups);
+  if (!updated) return updated.error();
+  if (!allows_monitor && uses_monitor_role(view, next)) return needs_upgrade("the role monitor");
+  return check_groups_allow_witnesses(view);
 }
 
 }  // namespace
 
 status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader command,
                      const command_context& context) {
-  const bool allows_monitor = view.is_upgraded || uses_monitor_role(view);
-
-  // The users come first, because the new settings may require an operator among them.
-  auto updated = update_users(view, read_text(command.getUsers()));
-  const bool is_file = command.getFileHash() != 0;
-  if (updated)
-    updated =
-        update_settings(view, read_text(command.getSettings()), is_file, context.slowest_vote);
-  if (updated) updated = add_groups(view, command.getPlacements());
-  if (!updated) return updated.error();
-  if (!allows_monitor && uses_monitor_role(view)) return needs_upgrade("the role monitor");
-  if (const auto allowed = check_groups_allow_witnesses(view); !allowed) return allowed;
+  // The sender has checked what an operator proposes, and may repeat parts of the stored settings.
+  const auto settings = read_text(command.getSettings());
+  const shared_change change{upgrade_stored(settings.text), settings.version,
+                             read_text(command.getUsers()), command.getFileHash()};
+  auto updated = apply_change(view, upgrade_stored(view.settings.text), change,
+                              command.getPlacements(), context.slowest_vote);
+  if (!updated || change.file_hash == 0) return updated;
 
   // Record whose file this is. A command without a text changes only the sender's own hash.
-  if (const auto hash = command.getFileHash(); hash != 0) {
-    if (command.getSettings().getText().size() > 0) view.file_hash = hash;
-    for (auto& each : view.nodes)
-      if (each.id == context.sender) each.file_hash = hash;
-  }
+  if (!change.settings.empty()) view.file_hash = change.file_hash;
+  for (auto& each : view.nodes)
+    if (each.id == context.sender) each.file_hash = change.file_hash;
   return done{};
 }
 
@@ -250,45 +252,53 @@ void record_upgrades(cluster_view& view, const cluster_room& room) {
 
 status check_shared(cluster_view view, const versioned_text& settings,
                     const versioned_text& users) {
+  const auto stored = upgrade_stored(view.settings.text);
+  const auto next = parse_settings(settings.text);
   // A node's own file is exempt, because its refusal would stop the rollout of the upgrade.
-  const bool has_variables =
-      has_references(settings.text) && settings.text.find("${") != std::string::npos;
-  if (has_variables && !has_references(view.settings.text) && !view.is_upgraded)
+  const bool has_variables = next.has_references() && next.text().find("${") != std::string::npos;
+  if (has_variables && !stored.has_references() && !view.is_upgraded)
     return needs_upgrade("a variable in the program's tables");
-  return check_change(std::move(view), {settings, users});
+  return apply_change(view, stored, {next, settings.version, users});
 }
 
-file_change change_by_file(const own_file& file, const cluster_view& view) {
+shared_change change_by_file(const own_file& file, const cluster_view& view,
+                             const shared_settings& stored) {
   // Settings that ask for logins would be refused in a cluster that has no operator.
   const auto first_users = view.users.text.empty() ? file.users : "";
-  return {{with_removed_services(file.settings, view.settings.text), view.settings.version},
+  return {with_removed_services(file.settings, stored),
+          view.settings.version,
           {first_users, view.users.version},
-          hash_settings(file.settings)};
+          file.settings.hash()};
 }
 
-void write_change(const file_change& change, message::ClusterCommand::Shared::Builder out) {
-  write_text(change.settings, out.initSettings());
+void write_change(const shared_change& change, message::ClusterCommand::Shared::Builder out) {
+  write_text({change.settings.text(), change.settings_version}, out.initSettings());
   write_text(change.users, out.initUsers());
   out.setFileHash(change.file_hash);
 }
 
-file_facts facts_about_file(const start_plan& plan, const cluster_view& view, node_id node) {
+file_facts facts_about_file(const start_plan& plan, const cluster_view& view,
+                            const shared_settings& stored, node_id node) {
   file_facts facts{age_of(plan, view, node), plan.file.error};
-  const auto& stored = view.settings.text;
   const auto& failed = plan.failed_start;
-  facts.has_stored_failed = failed && failed->settings_hash == hash_settings(stored);
+  facts.has_stored_failed = failed && failed->settings_hash == stored.hash();
   if (!facts.refusal.empty()) return facts;
 
-  const auto change = change_by_file(plan.file, view);
+  const auto change = change_by_file(plan.file, view, stored);
   facts.has_file_failed = failed && failed->settings_hash == change.file_hash;
-  facts.equals_stored_settings = compare_settings(stored, change.settings.text).empty();
+  facts.equals_stored_settings = compare_settings(stored, change.settings).empty();
   if (facts.equals_stored_settings) return facts;
 
   // A file that the node only falls back to is never committed, so the controller has no say.
   const bool is_new = facts.age == file_age::is_new;
-  auto allowed = check_file_may_run(stored, change.settings.text, is_new);
-  if (allowed && is_new) allowed = check_change(view, change);
-  if (allowed && is_new && plan.check_nodes) allowed = plan.check_nodes(view, change.settings.text);
+  auto allowed = check_file_may_run(stored, change.settings, is_new);
+  if (allowed && is_new) {
+    auto changed = view;
+    allowed = apply_change(changed, stored, change);
+  }
+  if (allowed && is_new)
+    allowed = check_nodes_could_start(view, change.settings, plan.node_keys.contains("tls"),
+                                      plan.language);
   if (!allowed) facts.refusal = allowed.error().text;
   return facts;
 }

@@ -6,7 +6,7 @@
 /// at b removes bob. The repeated command names a version that has passed, so bob stays removed.
 
 #include "actors/cluster/metadata/controller_rules.hpp"
-#include "runtime/node/settings/start_plan.hpp"
+#include "runtime/node/settings/file_rules.hpp"
 
 namespace understudy::metadata {
 
@@ -22,18 +22,22 @@ void record_upgrades(cluster_view& view, const cluster_room& room);
 /// Returns the reason for which an operator may not commit these texts, if any.
 status check_shared(cluster_view view, const versioned_text& settings, const versioned_text& users);
 
-/// The command with which a node commits its file. Both texts carry the version that they replace.
-struct file_change {
-  versioned_text settings;
-  versioned_text users;  ///< Empty unless the file brings the cluster's first users.
-  std::uint64_t file_hash = 0;
+/// A change of the settings or the users. An empty text changes nothing.
+struct shared_change {
+  shared_settings settings = {};
+  std::uint64_t settings_version = 0;  ///< The version that `settings` replace.
+  versioned_text users = {};           ///< With the version that they replace.
+  std::uint64_t file_hash = 0;         ///< 0 unless a node commits or records its file.
 };
 
-file_change change_by_file(const own_file& file, const cluster_view& view);
-void write_change(const file_change& change, message::ClusterCommand::Shared::Builder out);
+/// Returns the change with which a node commits its file. `stored` are the settings of `view`.
+shared_change change_by_file(const own_file& file, const cluster_view& view,
+                             const shared_settings& stored);
+void write_change(const shared_change& change, message::ClusterCommand::Shared::Builder out);
 
-/// Returns how the file of `node` relates to `view`. Uses the file, the disk and the failed start
-/// of `plan`.
-file_facts facts_about_file(const start_plan& plan, const cluster_view& view, node_id node);
+/// Returns how the file of `node` relates to `view`, whose settings are `stored`. Uses the file,
+/// the disk and the failed start of `plan`.
+file_facts facts_about_file(const start_plan& plan, const cluster_view& view,
+                            const shared_settings& stored, node_id node);
 
 }  // namespace understudy::metadata

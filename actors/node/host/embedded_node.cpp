@@ -303,7 +303,8 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
       application.actors.push_back(calls->make_host(services));
       return application;
     };
-    return run_owned_nodes(*this, assemble_app(with_host, *config, settings), *config, settings);
+    return run_owned_nodes(*this, assemble_app(with_host, *config, start.plan(), settings), *config,
+                           settings);
   } catch (const std::exception& e) {
     return failure{errc::invalid_config, conceal_secrets(e.what())};
   }

@@ -62,12 +62,6 @@ result<std::optional<token_parts>> read_join_token(const join_options& options) 
   return std::optional{*token};
 }
 
-result<cluster_config> configure_member(node_start& start, const cluster_view& view,
-                                        const own_settings& own, live_disk& storage) {
-  const auto file = load_own_file(own.file, start.language());
-  return start.configure({view, /*is_view_stored=*/true, own, file, &storage});
-}
-
 /// Performs the join of a node whose data directory has no cluster view.
 class join_procedure {
  public:
@@ -202,11 +196,8 @@ class join_procedure {
     // The preview changes nothing, and provides the settings with which this node would start.
     const auto preview = preview_join(seed, request_, cancel_at_);
     has_reached_node_ = static_cast<bool>(preview);
-    const auto compatible = preview ? start_.check_stored_types((*preview).view) : preview.error();
-    if (!compatible) return compatible.error();
-    auto own = own_;
-    start_.withhold_new_ports(own, (*preview).view, load_own_file(own.file, start_.language()));
-    auto config = received_config((*preview).view, own, start_.language());
+    if (!preview) return preview.error();
+    auto config = start_.configure(own_, (*preview).view, /*is_view_stored=*/false, nullptr);
     if (!config) return config;
     if (const auto startable = check_startable(*config, (*preview).view); !startable)
       return startable.error();
@@ -231,7 +222,7 @@ class join_procedure {
     if (stored) stored = store_membership(storage_, node.name, *joined);
     if (stored) stored = storage_.remove(join_key_file);
     if (!stored) return stored.error();
-    return configure_member(start_, (*joined).view, own_, storage_);
+    return start_.configure(own_, (*joined).view, /*is_view_stored=*/true, &storage_);
   }
 
   own_settings own_;
@@ -245,7 +236,8 @@ class join_procedure {
 
 }  // namespace
 
-result<own_settings> own_settings_of(const std::string& name, const join_options& options) {
+result<own_settings> own_settings_of(const std::string& name, const join_options& options,
+                                     const config_schema& schema) {
   if (name.empty()) return failure{errc::invalid_config, "--join needs --node; name the new node"};
   own_settings own{name, options.node_keys, options.cluster};
   own.is_witness = options.is_witness;
@@ -256,19 +248,18 @@ result<own_settings> own_settings_of(const std::string& name, const join_options
   }
   // Of this file, only the shared tables are used.
   if (!options.settings_file.empty())
-    if (auto other = complete_from_file({name}, options.settings_file)) {
+    if (auto other = complete_from_file({name}, toml_document{options.settings_file}, schema))
       own.file = other->file;
-      own.file_settings = other->file_settings;
-    }
   if (options.file.empty()) return own;
-  if (const auto kept = check_former_paths(options.file, {name}, options.node_keys); !kept)
+  const toml_document file{options.file};
+  if (const auto kept = check_former_paths(file, {name}, options.node_keys); !kept)
     return kept.error();
-  return complete_from_file(std::move(own), options.file);
+  return complete_from_file(std::move(own), file, schema);
 }
 
 result<cluster_config> join_cluster(const std::string& name, const join_options& options,
                                     node_start& start, const warning_sink& warn) {
-  auto own = own_settings_of(name, options);
+  auto own = own_settings_of(name, options, start.language());
   auto node = own ? read_own_node(*own, start.language()) : own.error();
   if (!node) return node.error();
   const auto storage = live_disk::open_directory(node->data);
@@ -279,7 +270,9 @@ result<cluster_config> join_cluster(const std::string& name, const join_options&
   const auto token_directory = node->data + "/tls";
   const auto view = load_view(**storage);
   if (view && is_existing_file(token_directory)) own->keys.try_emplace("tls", token_directory);
-  if (view) return configure_member(start, current_view(**storage, *view, *own), *own, **storage);
+  if (view)
+    return start.configure(*own, current_view(**storage, *view, *own), /*is_view_stored=*/true,
+                           (*storage).get());
   if (view.error().code != errc::not_found)
     return failure{view.error().code,
                    node->data + ": " + view.error().text + "; copy this file from another node"};

@@ -28,7 +28,8 @@ struct join_options {
 class node_start;
 struct own_settings;
 /// Returns the settings of the node `name`, from the command line and from `options.file`.
-result<own_settings> own_settings_of(const std::string& name, const join_options& options);
+result<own_settings> own_settings_of(const std::string& name, const join_options& options,
+                                     const config_schema& schema);
 
 /// Makes the node `name` a member of a cluster, unless its data directory already holds a cluster
 /// view. Blocks, and tells `warn` why the join takes longer.

@@ -14,8 +14,7 @@ namespace understudy {
 result<std::unique_ptr<http_server>> bind_http_ports(const cluster_config& config,
                                                      const node_config& node) {
   // With shared settings, the server follows `http_hosts` by itself.
-  auto names =
-      origin_of(config).shared_settings.empty() ? config.http_hosts : std::vector<std::string>{};
+  auto names = origin_of(config).settings.empty() ? config.http_hosts : std::vector<std::string>{};
   names.push_back(node.address.host);
 
   // One server handles both ports. Without `admin`, it binds only `http`.

@@ -17,7 +17,6 @@
 #include "actors/node/program.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/former_paths.hpp"
-#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/core/config/toml_file.hpp"
@@ -75,19 +74,6 @@ std::optional<cluster_view> view_from_peers(const own_settings& own, const clust
   return find_view(*request, peers);
 }
 
-/// Reads the users file of `config`. Only a node without a view depends on the file.
-status read_file_users(cluster_config& config, const std::string& path) {
-  if (path.empty()) return done{};
-  const auto text = load_text(path);
-  if (!text)
-    return failure{errc::invalid_config,
-                   text.error().text + "; create the users file with `users add --file`"};
-  auto users = user_table::parse(*text, path);
-  if (!users) return users.error();
-  edit_origin(config).file_users = users->to_toml();
-  return done{};
-}
-
 /// Returns true if a client port of `node` accepts connections to the virtual `address`.
 bool listens_at(const node_config& node, const ip_prefix& address) {
   const auto accepts = [&](const endpoint& each) {
@@ -143,16 +129,6 @@ cluster_config with_nodes_of_file(cluster_config config, cluster_config listed) 
   return config;
 }
 
-result<cluster_config> load_own_file(const std::string& path, const config_schema& language) {
-  if (path.empty()) return failure{errc::invalid_config, "the node has no file"};
-  // No node is local, because only the shared tables matter.
-  auto file =
-      load_config(path, without_own_tables(language), local_nodes{""}, file_purpose::settings);
-  // The view has the users, so an unreadable users file is no error.
-  if (file) (void)read_file_users(*file, file->users);
-  return file;
-}
-
 config_schema config_language_of(const app& application) {
   config_schema language;
   for (const auto& service : application.services) {
@@ -193,24 +169,25 @@ config_schema command_language_of(const app& application) {
 }
 
 status check_program_settings(const app& application, const cluster_view& view,
-                              const std::string& settings, bool uses_tls, bool checks_ports) {
+                              const shared_settings& settings, bool uses_tls, bool checks_ports) {
   return check_nodes_could_start(
       view, settings, uses_tls, without_own_tables(config_language_of(application)),
       [&](const cluster_config& config) { return check_start(application, config, checks_ports); });
 }
 
 void prepare_changes(node_settings& settings, const app& application, const run_options& options) {
-  settings.check = [&application, uses_tls = settings.started().uses_tls(),
-                    checks_ports = !options.embedding](const cluster_view& view,
-                                                       const versioned_text& next,
-                                                       bool allows_new_tables) {
-    // A change must pass the controller's rules, and every node must be able to start with it.
-    auto valid = metadata::check_shared(view, next, {});
-    if (valid && !allows_new_tables)
-      valid = check_added_tables(view.settings.text, next.text, config_language_of(application));
-    return valid ? check_program_settings(application, view, next.text, uses_tls, checks_ports)
-                 : valid;
-  };
+  settings.check =
+      [&application, uses_tls = settings.started().uses_tls(), checks_ports = !options.embedding](
+          const cluster_view& view, const versioned_text& next, bool allows_new_tables) {
+        // A change must pass the controller's rules, and every node must be able to start with it.
+        auto valid = metadata::check_shared(view, next, {});
+        const auto wanted = parse_settings(next.text);
+        if (valid && !allows_new_tables)
+          valid = check_added_tables(upgrade_stored(view.settings.text), wanted,
+                                     config_language_of(application));
+        return valid ? check_program_settings(application, view, wanted, uses_tls, checks_ports)
+                     : valid;
+      };
 }
 
 cluster_view current_view(live_disk& storage, const cluster_view& stored, const own_settings& own) {
@@ -238,7 +215,7 @@ struct file_findings {
 };
 
 /// With `asks_peers`, a single local node also asks the other nodes for the newest view.
-file_findings find_view_of(const std::string& file, const config_schema& language,
+file_findings find_view_of(const toml_document& file, const config_schema& language,
                            const local_nodes& local, bool asks_peers) {
   file_findings found{
       load_config(file, without_own_tables(language), local, file_purpose::running)};
@@ -249,9 +226,13 @@ file_findings find_view_of(const std::string& file, const config_schema& languag
   asks_peers = asks_peers && local.only;
 
   for (const auto& name : names) {
-    auto own = complete_from_file({name}, file);
+    auto own = complete_from_file({name}, file, language);
     auto node = own ? read_own_node(*own, language) : own.error();
     if (!node) break;
+    if (!found.listed) {
+      own->file.error = found.listed.error().text;
+      own->file.users.clear();
+    }
     if (found.members.empty()) found.first_directory = node->data;
     found.members.push_back(*own);
     auto view = stored_view_of(*own, node->data, asks_peers);
@@ -263,13 +244,18 @@ file_findings find_view_of(const std::string& file, const config_schema& languag
   return found;
 }
 
-/// Reads the file that seeds a new cluster, and which must therefore be valid.
-result<cluster_config> load_seed(const std::string& file, const node_start& start,
+/// Reads the file that seeds a new cluster, and its users file. Both must be valid.
+result<cluster_config> load_seed(const toml_document& file, const config_schema& language,
                                  const local_nodes& local) {
-  auto seed = load_config(file, start.language(), local);
-  if (!seed) return seed;
-  if (const auto read = read_file_users(*seed, seed->users); !read) return read.error();
-  start.configure_seed(*seed);
+  auto seed = load_config(file, language, local);
+  if (!seed || seed->users.empty()) return seed;
+  const auto text = load_text(seed->users);
+  if (!text)
+    return failure{errc::invalid_config,
+                   text.error().text + "; create the users file with `users add --file`"};
+  auto users = user_table::parse(*text, seed->users);
+  if (!users) return users.error();
+  edit_origin(*seed).file_users = users->to_toml();
   return seed;
 }
 
@@ -289,10 +275,9 @@ result<cluster_config> add_nodes_of_file(cluster_config config, const file_findi
 
   // Each further local node must also accept the settings that the first has chosen.
   auto listed = *found.listed;
-  auto view = *found.view;
-  view.settings.text = origin_of(config).shared_settings;
   for (std::size_t i = 1; i < found.members.size(); ++i) {
-    const auto further = received_config(view, found.members[i], without_own_tables(language));
+    const auto further = received_config(origin_of(config).settings, *found.view, found.members[i],
+                                         without_own_tables(language));
     if (!further) return further;
     listed.nodes = with_nodes_of_file(*further, listed).nodes;
   }
@@ -301,32 +286,37 @@ result<cluster_config> add_nodes_of_file(cluster_config config, const file_findi
 
 }  // namespace
 
-result<cluster_config> configure_from_file(const std::string& file, node_start& start,
+result<cluster_config> configure_from_file(const std::string& path, node_start& start,
                                            const local_nodes& local, const warning_sink& warn) {
+  const toml_document file{path};
   if (const auto kept = check_former_paths(file, local); !kept) return kept.error();
   const auto found = find_view_of(file, start.language(), local, /*asks_peers=*/true);
-  if (!found.view) return load_seed(file, start, local);
+  if (!found.view) {
+    auto seed = load_seed(file, start.language(), local);
+    if (seed) start.plan_seed(*seed);
+    return seed;
+  }
 
   // The nodes of one process share their settings, so the first decides for all.
   const auto& own = found.members.front();
   const auto storage = open_own_directory(own, found.first_directory);
-  const auto own_file = found.listed ? load_own_file(file, start.language()) : found.listed;
-  auto config = start.configure({*found.view, found.is_view_stored, own, own_file, storage.get()});
+  auto config = start.configure(own, *found.view, found.is_view_stored, storage.get());
   if (!config) return config;
   return add_nodes_of_file(std::move(*config), found, start.language(), warn);
 }
 
-result<cluster_config> configure_launcher(const std::string& file, const node_start& start,
+result<cluster_config> configure_launcher(const std::string& path, const node_start& start,
                                           const local_nodes& local, const warning_sink& warn) {
+  const toml_document file{path};
   if (const auto kept = check_former_paths(file, local); !kept) return kept.error();
   const auto found = find_view_of(file, start.language(), local, /*asks_peers=*/false);
-  if (!found.view) return load_seed(file, start, local);
+  if (!found.view) return load_seed(file, start.language(), local);
   if (const auto compatible = start.check_stored_types(*found.view); !compatible)
     return compatible.error();
 
   // Each node chooses its settings itself, and may have a way back from the stored ones.
-  auto config =
-      received_config(*found.view, found.members.front(), without_own_tables(start.language()));
+  auto config = received_config(upgrade_stored(found.view->settings.text), *found.view,
+                                found.members.front(), without_own_tables(start.language()));
   if (!config) return found.listed ? found.listed : config;
   return add_nodes_of_file(std::move(*config), found, start.language(), warn);
 }

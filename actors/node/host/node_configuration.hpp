@@ -21,8 +21,6 @@ config_schema config_language_of(const app& application);
 /// Like config_language_of(), for a command. An operator's shell need not have the secrets of the
 /// nodes, so the check of the program's own tables ends at the first variable that is not set.
 config_schema command_language_of(const app& application);
-/// Reads the shared tables and the users of the file at `path`, without calling app::read_config.
-result<cluster_config> load_own_file(const std::string& path, const config_schema& language);
 
 /// Fails if `node` would hold a virtual address at which it refuses all connections. The reader of
 /// the configuration cannot decide that, because a program that embeds a node has ports of its own.
@@ -32,18 +30,18 @@ status validate_client_ports(const cluster_config& config, const node_config& no
 /// app::read_config, which may change the state of the running program.
 /// `checks_ports` is false if the program may embed its nodes (see validate_client_ports()).
 status check_program_settings(const app& application, const cluster_view& view,
-                              const std::string& settings, bool uses_tls, bool checks_ports);
+                              const shared_settings& settings, bool uses_tls, bool checks_ports);
 
 /// Gives `settings` the check of `settings apply`, which refers to `application`.
 void prepare_changes(node_settings& settings, const app& application, const run_options& options);
 
-/// Returns the configuration for the `local` nodes of `file`. A single local node first asks the
-/// other nodes for the newest view, for about 3 s at most.
-result<cluster_config> configure_from_file(const std::string& file, node_start& start,
+/// Returns the configuration for the `local` nodes of the file at `path`. A single local node first
+/// asks the other nodes for the newest view, for about 3 s at most.
+result<cluster_config> configure_from_file(const std::string& path, node_start& start,
                                            const local_nodes& local, const warning_sink& warn);
 /// Like configure_from_file(), for a process that only launches those of the nodes. Asks nobody,
 /// and records no start.
-result<cluster_config> configure_launcher(const std::string& file, const node_start& start,
+result<cluster_config> configure_launcher(const std::string& path, const node_start& start,
                                           const local_nodes& local, const warning_sink& warn);
 
 /// Returns `config`, which a node has received, with the nodes of its file `listed`.

@@ -55,8 +55,12 @@ namespace {
 class app_assembly final : public node_assembly {
  public:
   app_assembly(app application, const cluster_config& config, const node_config& local,
-               const run_options& options)
-      : application_(std::move(application)), config_(config), local_(local), options_(options) {}
+               const start_plan& plan, const run_options& options)
+      : application_(std::move(application)),
+        config_(config),
+        local_(local),
+        plan_(plan),
+        options_(options) {}
 
   /// Sets the node's limits, and checks that the frontend ports are available before any actor
   /// starts. A frontend actor binds its own port, so the supervisor would otherwise keep retrying
@@ -65,6 +69,7 @@ class app_assembly final : public node_assembly {
     if (auto supported = validate_components(config_); !supported) return supported;
     if (auto limited = apply_limits(options); !limited) return limited;
     options.threads = own_threads();
+    options.plan = plan_;
     for (const auto& [key, address] : local_.frontends) {
       if (key == http_key) continue;  // node_runner::prepare() has bound this port already.
       if (auto available = listen_on_all(address, key); !available) return available.error();
@@ -243,6 +248,7 @@ class app_assembly final : public node_assembly {
   const app application_;
   const cluster_config& config_;
   const node_config& local_;
+  const start_plan& plan_;
   const run_options& options_;
   const double cores_ = available_cores();
   std::map<std::string, std::shared_ptr<vip_manager>> vip_managers_;  ///< Keyed by service name.
@@ -453,9 +459,9 @@ result<int> run_owned_nodes(node_owner& owner, const assembly_factory& assemble,
 }
 
 assembly_factory assemble_app(const app_factory& make_app, const cluster_config& config,
-                              const run_options& options) {
+                              const start_plan& plan, const run_options& options) {
   return [&](const node_config& node) {
-    return std::make_unique<app_assembly>(make_app(), config, node, options);
+    return std::make_unique<app_assembly>(make_app(), config, node, plan, options);
   };
 }
 

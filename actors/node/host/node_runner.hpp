@@ -17,6 +17,6 @@ result<int> run_owned_nodes(node_owner& owner, const assembly_factory& assemble,
 
 /// Returns the factory for nodes that run an `app`. The arguments must outlive the nodes.
 assembly_factory assemble_app(const app_factory& make_app, const cluster_config& config,
-                              const run_options& options);
+                              const start_plan& plan, const run_options& options);
 
 }  // namespace understudy

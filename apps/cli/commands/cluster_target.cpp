@@ -3,12 +3,13 @@
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/node/program.hpp"
 #include "apps/cli/server_screen.hpp"
+#include "runtime/core/config/toml_file.hpp"
 
 namespace understudy {
 
 result<cluster_config> load_command_file(const cli_context& context, file_purpose purpose) {
-  return load_config(context.parser.config_file(), command_language_of(context.application),
-                     local_nodes{""}, purpose);
+  return load_config(toml_document{context.parser.config_file()},
+                     command_language_of(context.application), local_nodes{""}, purpose);
 }
 
 void cluster_target::add_option_to(CLI::App* command) {

@@ -178,7 +178,7 @@ class run_subcommand final : public cli_command {
         configure_from_file(context().parser.config_file(), start,
                             name.empty() ? local_nodes{} : local_nodes{name}, print_warning);
     if (!config) return fail_start(options_, config.error().text, exit_usage);
-    return run_configured_nodes(*config);
+    return run_configured_nodes(*config, start.plan());
   }
 
   /// Joins a cluster if necessary, and runs the node with the cluster's settings.
@@ -193,12 +193,13 @@ class run_subcommand final : public cli_command {
     if (!config)
       return fail_start(options_, config.error().text,
                         config.error().code == errc::invalid_config ? exit_usage : exit_failed);
-    return run_configured_nodes(*config);
+    return run_configured_nodes(*config, start.plan());
   }
 
-  int run_configured_nodes(const cluster_config& config) {
+  int run_configured_nodes(const cluster_config& config, const start_plan& plan) {
     validate_entities(context().application, config);
-    return run_nodes(context().make_app, config, options_);
+    return run_assembled_nodes(assemble_app(context().make_app, config, plan, options_), config,
+                               options_);
   }
 
   /// Runs the launcher of `run --processes`, or one of the processes that join process 0.

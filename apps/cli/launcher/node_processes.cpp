@@ -47,7 +47,7 @@ status shift_ports(const node_config& node, unsigned offset,
 
 result<process_settings> further_process(const process_settings& first, unsigned index,
                                          const config_schema& schema) {
-  auto own = own_settings_of(first.name, first.join);
+  auto own = own_settings_of(first.name, first.join, schema);
   auto node = own ? read_own_node(*own, schema) : own.error();
   if (!node) return node.error();
   const auto suffix = "-" + std::to_string(index);
@@ -75,7 +75,7 @@ result<process_settings> further_process(const process_settings& first, unsigned
 
 int run_processes(const process_settings& first, const run_options& options,
                   const config_schema& schema, const std::vector<std::string>& arguments) {
-  auto own = own_settings_of(first.name, first.join);
+  auto own = own_settings_of(first.name, first.join, schema);
   auto node = own ? read_own_node(*own, schema) : own.error();
   if (!node) return usage_error(node.error().text);
   launch_plan plan{.nodes = {{first.name, arguments, node->data}},

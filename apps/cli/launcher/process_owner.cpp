@@ -119,9 +119,4 @@ int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& 
   return code ? *code : fail_start(options, code.error().text, exit_failed);
 }
 
-int run_nodes(const app_factory& make_app, const cluster_config& config,
-              const run_options& options) {
-  return run_assembled_nodes(assemble_app(make_app, config, options), config, options);
-}
-
 }  // namespace understudy

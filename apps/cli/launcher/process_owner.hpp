@@ -14,8 +14,4 @@ int fail_start(const run_options& options, const std::string& error, int exit_co
 int run_assembled_nodes(const assembly_factory& assemble, const cluster_config& config,
                         const run_options& options);
 
-/// Like run_assembled_nodes(), for nodes that run an `app`.
-int run_nodes(const app_factory& make_app, const cluster_config& config,
-              const run_options& options);
-
 }  // namespace understudy

@@ -6,7 +6,6 @@
 #include <charconv>
 #include <cmath>
 #include <numeric>
-#include <sstream>
 
 namespace understudy {
 
@@ -298,14 +297,6 @@ std::vector<std::string> toml_reader::strings_or(std::string_view key,
     found.push_back(expand(key, element.as_string()->get()));
   }
   return found;
-}
-
-std::string toml_reader::text_without(std::string_view omitted) const {
-  auto copy = *table_;
-  copy.erase(omitted);
-  std::ostringstream text;
-  text << toml::toml_formatter{copy, toml::format_flags::none} << "\n";
-  return text.str();
 }
 
 std::string toml_reader::scalar_text(std::string_view key) const {

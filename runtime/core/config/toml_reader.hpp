@@ -74,6 +74,8 @@ class toml_reader {
   toml_reader for_program(program_tables tables) const;
   /// @internal Returns true if this view replaces variables outside a program's own tables.
   bool expands_variables() const { return expands_variables_; }
+  /// @internal Returns the table itself, with no variable replaced.
+  const toml::table& raw_table() const { return *table_; }
   /// Returns a view that does not replace variables if the string at `key` refers to an unset
   /// variable. Otherwise returns a copy of this view.
   toml_reader tolerating_unset_variables(std::string_view key) const;
@@ -123,9 +125,6 @@ class toml_reader {
   /// @throws config_error if the value is not an array of strings.
   std::vector<std::string> strings_or(std::string_view key,
                                       std::vector<std::string> fallback) const;
-  /// Returns the table without the key `omitted` as a TOML document, with the keys in alphabetical
-  /// order. Replaces no variables.
-  std::string text_without(std::string_view omitted) const;
   /// Returns the string or the integer at `key` as text.
   /// @throws config_error if the key is absent or the value has another type.
   std::string scalar_text(std::string_view key) const;

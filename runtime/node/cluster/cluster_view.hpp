@@ -66,7 +66,7 @@ struct peer {
   std::map<std::string, std::string> frontends = {};
   /// The id of the node's newest data directory (former_member_mark.hpp), or 0 if none is known.
   std::uint64_t directory_id = 0;
-  /// The last file that the node has applied or founded the cluster with (hash_settings()), or 0.
+  /// The hash of the last file that the node has applied or founded the cluster with, or 0.
   std::uint64_t file_hash = 0;
   /// True if the node's removal waits, however long, until the node has passed on its writes.
   bool keeps_writes = false;

@@ -234,13 +234,13 @@ std::optional<std::string> step_for_operator(const user_table& granted, bool add
 
 edited_access apply_file_edit(const file_edit& edit, const access_texts& cluster,
                               const std::string& file) {
-  edited_access out{access_rules_of(cluster.settings), cluster.users};
+  edited_access out{cluster.settings.access(), cluster.users};
   out.settled = edit.before;
   if (edit.after.settings.empty()) return out;
 
   // The keys of [cluster].
-  const auto rules_before = access_rules_of(edit.before.settings);
-  out.stricter_keys = withdraw_rules(out.rules, rules_before, access_rules_of(edit.after.settings));
+  const auto& rules_before = edit.before.settings.access();
+  out.stricter_keys = withdraw_rules(out.rules, rules_before, edit.after.settings.access());
   if (out.stricter_keys.empty()) {
     out.settled.settings = edit.after.settings;
   } else {

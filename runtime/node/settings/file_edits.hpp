@@ -7,7 +7,7 @@
 /// operator deletes bob from the file. The file now lacks bob and eve, but the edit has removed
 /// only bob, so eve keeps her rights.
 
-#include "runtime/node/settings/access_rules.hpp"
+#include "runtime/config_file/shared_settings.hpp"
 
 #include <string>
 #include <vector>
@@ -16,8 +16,8 @@ namespace understudy {
 
 /// The two texts that grant rights, in the files of a node or in the cluster.
 struct access_texts {
-  std::string settings = {};  ///< The shared settings. Empty if the node has no file.
-  std::string users = {};     ///< Empty if there is no users file. May be invalid.
+  shared_settings settings = {};  ///< Empty if the node has no file.
+  std::string users = {};         ///< Empty if there is no users file. May be invalid.
 
   friend bool operator==(const access_texts&, const access_texts&) = default;
 };

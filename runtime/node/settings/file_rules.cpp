@@ -1,18 +1,10 @@
 #include "runtime/node/settings/file_rules.hpp"
 
 #include "runtime/config_file/setting_table.hpp"
-#include "runtime/config_file/shared_settings.hpp"
 
 #include <algorithm>
 
 namespace understudy {
-
-settings_source choose_source(const file_facts& file) {
-  if (!file.refusal.empty() || file.equals_stored_settings) return settings_source::stored;
-  const bool takes_file =
-      file.age == file_age::is_new ? !file.has_file_failed : file.has_stored_failed;
-  return takes_file ? settings_source::file : settings_source::stored;
-}
 
 file_action next_file_action(const file_facts& file, const running_facts& node) {
   if (node.source != settings_source::stored && file.has_stored_failed)
@@ -53,15 +45,14 @@ bool is_turn_to_restart(std::chrono::milliseconds cluster_time, std::size_t posi
   return turn % node_count == position && cluster_time % restart_turn < beginning;
 }
 
-status check_file_may_run(const std::string& stored, const std::string& file, bool is_new) {
-  if (const auto checked = check_settings_change(stored, file); !checked) return checked.error();
+status check_file_may_run(const shared_settings& stored, const shared_settings& file, bool is_new) {
+  if (auto checked = check_settings_change(stored, file); !checked) return checked;
 
   // That check passes any file if it cannot parse `stored`. The texts must then agree.
-  const bool is_checked = static_cast<bool>(parse_shared_settings(stored));
   for (const auto& each : compare_settings(stored, file)) {
     const auto* row = find_setting(each.key);
     if (row == nullptr) continue;
-    if (!is_checked && row->effect == takes_effect::never)
+    if (!stored.tables() && row->effect == takes_effect::never)
       return failure{errc::invalid_config, each.key + " cannot change in this cluster"};
     // An old file must not undo the introduction of TLS.
     if (!is_new && each.key == "cluster.insecure" && each.after == "true")

@@ -1,6 +1,6 @@
 #pragma once
-/// The rules for the shared settings in a node's own file: when the node runs them, and when the
-/// cluster stores them. All functions are pure.
+/// The rules for the shared settings in a node's own file: whether the node may run them, and when
+/// the cluster stores them. All functions are pure.
 ///
 /// A node runs a file before the cluster stores it, so that a bad file harms only that node. After
 /// a failed start, the node takes the other source of settings, and commits nothing by that.
@@ -10,20 +10,9 @@
 /// same file later. That of the node's own last file protects a rollout: node c has committed the
 /// new file, and node a restarts with the old one, which would otherwise look like a rollback.
 
-#include <understudy/error.hpp>
-
-#include <chrono>
-#include <cstdint>
-#include <optional>
-#include <string>
+#include "runtime/node/settings/node_settings.hpp"
 
 namespace understudy {
-
-enum class settings_source {
-  stored,  ///< The settings in the cluster view.
-  file,
-  last_good  ///< Those of the node's last good start, after the stored settings have failed.
-};
 
 /// How a node's file relates to the files that the view has recorded.
 enum class file_age {
@@ -52,22 +41,6 @@ struct running_facts {
   /// settings, which are still those of its file, and may commit that file once it has become new.
   bool has_values_of_file = false;
 };
-
-enum class file_action {
-  await_start,      ///< Waits until the node has started with the file.
-  commit,           ///< Replaces the stored settings by the file, and records the hash.
-  record,           ///< Only records the hash.
-  restart,          ///< Starts the node again.
-  report_refusal,   ///< Serves with the stored settings, and says why not with the file.
-  report_fallback,  ///< Serves with other settings, and says why not with the stored ones.
-  none
-};
-
-/// Returns the settings with which a node starts: the file if it is new, and otherwise the stored
-/// settings. If the previous start has failed with those, returns the other source. Never returns a
-/// file that is refused, or that would change nothing. node_start prefers `last_good` to an old
-/// file.
-settings_source choose_source(const file_facts& file);
 
 /// Returns the step of the first row that applies to a running node:
 ///
@@ -115,6 +88,6 @@ bool is_turn_to_restart(std::chrono::milliseconds cluster_time, std::size_t posi
 /// Checks that a node may run the settings `file` in a cluster with the settings `stored`, which
 /// this version of the program need not be able to parse. A file that is not `is_new` serves only
 /// as a fallback.
-status check_file_may_run(const std::string& stored, const std::string& file, bool is_new);
+status check_file_may_run(const shared_settings& stored, const shared_settings& file, bool is_new);
 
 }  // namespace understudy

@@ -1,7 +1,6 @@
 #include "runtime/node/settings/node_settings.hpp"
 
 #include "runtime/config_file/config_origin.hpp"
-#include "runtime/config_file/shared_settings.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -9,14 +8,6 @@
 namespace understudy {
 
 namespace {
-
-/// Returns the plan of `started`. A test may have filled in the configuration without one.
-start_plan plan_of(const cluster_config& started) {
-  if (const auto& plan = origin_of(started).plan) return *plan;
-  if (started.is_received())
-    return {.source = settings_source::stored, .has_empty_disk = false, .has_stored_view = true};
-  return {};
-}
 
 bool has_port_beyond_loopback(const cluster_config& config) {
   const auto is_exposed = [](const endpoint& port) {
@@ -41,10 +32,10 @@ bool needs_new_files(const service_config& started, const cluster_config& next) 
   return changed != nullptr && !has_same_layout(started, *changed);
 }
 
-node_settings::node_settings(cluster_config started, understudy::repair repair,
+node_settings::node_settings(cluster_config started, start_plan plan, understudy::repair repair,
                              std::shared_ptr<user_directory> users, std::shared_ptr<log_sink> log)
     : started_(std::move(started)),
-      plan_(plan_of(started_)),
+      plan_(std::move(plan)),
       repair_(std::move(repair)),
       users_(std::move(users)),
       log_(std::move(log)),
@@ -54,8 +45,8 @@ node_settings::node_settings(cluster_config started, understudy::repair repair,
       awaits_insecure_(plan_.source != settings_source::stored &&
                        has_plain_port_beyond_loopback(started_)),
       edit_(plan_.edit),
-      current_(std::make_shared<const snapshot>(
-          snapshot{{origin_of(started_).shared_settings}, {}, started_})) {
+      current_(std::make_shared<const snapshot>(snapshot{
+          {origin_of(started_).settings.text()}, {}, origin_of(started_).settings, started_})) {
   step = plan_.knows_cluster ? file_action::await_start : file_action::none;
   is_recording_start = plan_.has_other_source && !plan_.record.is_proven;
 
@@ -87,10 +78,14 @@ std::shared_ptr<const node_settings::snapshot> node_settings::current() const {
   return current_;
 }
 
-cluster_view node_settings::interpret(cluster_view view) const {
-  view = repair_.applied_to(std::move(view));
-  view.settings.text = with_references(view.settings.text, plan_.file.settings);
-  return view;
+shared_settings node_settings::parse(const std::string& text) const {
+  for (const auto& known : {plan_.stored, current()->values})
+    if (known.text() == text) return known;
+  return upgrade_stored(text);
+}
+
+shared_settings node_settings::interpret(const std::string& text) const {
+  return with_references(parse(text), plan_.file.settings);
 }
 
 void node_settings::follow(const cluster_view& view) {
@@ -98,13 +93,16 @@ void node_settings::follow(const cluster_view& view) {
   followed_version_ = view.version;
 
   // Most views change neither the settings nor the users.
-  const auto shared = interpret({.settings = view.settings, .users = view.users});
+  auto shared = repair_.applied_to({.settings = view.settings, .users = view.users});
+  const auto values = interpret(shared.settings.text);
+  shared.settings.text = values.text();
   const auto previous = current();
   if (has_followed_ && shared.settings == previous->settings && shared.users == previous->users)
     return;
   auto next = *previous;
   next.settings = shared.settings;
   next.users = shared.users;
+  next.values = values;
   adopt_settings(next);
   adopt_access(next);
   has_followed_ = true;
@@ -112,26 +110,26 @@ void node_settings::follow(const cluster_view& view) {
   current_ = std::make_shared<const snapshot>(std::move(next));
 }
 
-/// Derives the rest of `next` from its settings text, and applies the rates that may change while
+/// Derives the rest of `next` from its settings, and applies the rates that may change while
 /// the node runs.
 void node_settings::adopt_settings(snapshot& next) {
   // The cluster may not have committed a service yet that this node is the first to run.
-  const auto text = with_removed_services(next.settings.text, origin_of(started_).shared_settings);
+  const auto settings = with_removed_services(next.values, origin_of(started_).settings);
 
   // Only a key that this node uses, and cannot follow while it runs, calls for a restart.
-  auto differences = compare_settings(origin_of(started_).shared_settings, text);
+  auto differences = compare_settings(origin_of(started_).settings, settings);
   std::erase_if(differences, [this](const settings_difference& each) {
     return each.is_live() || !each.is_used_by(started_);
   });
   next.restart_keys = keys_of(differences);
 
   // Settings that only a newer version can parse leave the previous ones in effect.
-  auto parsed = parse_shared_settings(text);
+  const auto& parsed = settings.tables();
   if (!parsed) {
     log_->write(severity::error, "settings_rejected", {{"reason", parsed.error().text}});
     return;
   }
-  next.parsed = std::move(*parsed);
+  next.parsed = *parsed;
   snapshot_rate_.set(next.parsed.log.snapshot_rate);
   move_rate_.set(next.parsed.moves.bytes_per_second);
 
@@ -146,12 +144,12 @@ void node_settings::adopt_settings(snapshot& next) {
 
 /// Applies the access rules and the users of `next`.
 void node_settings::adopt_access(snapshot& next) {
-  const auto stored = access_rules_of(next.settings.text);
+  const auto& stored = next.values.access();
   if (file_access_ && stricter_of(stored, *file_access_) == stored) file_access_.reset();
   if (stored.allows_plain_text) awaits_insecure_ = false;
 
-  const auto& edited = next.access.emplace(
-      apply_file_edit(edit_, {next.settings.text, next.users.text}, plan_.file.origin));
+  const auto& edited =
+      next.access.emplace(apply_file_edit(edit_, {next.values, next.users.text}, plan_.file.path));
   edit_.before = edited.settled;
   auto rules = file_access_ ? stricter_of(edited.rules, *file_access_) : edited.rules;
   // A valid file without `insecure` has TLS and access rules for each port beyond loopback.
@@ -167,7 +165,7 @@ void node_settings::adopt_access(snapshot& next) {
   // the earlier file, nodes a and b still listen at the new addresses, and must stay closed.
   const bool follows_file = plan_.file.is_applied && !plan_.file.settings.empty();
   if (follows_file && !next.users.text.empty())
-    rules.anonymous = std::min(rules.anonymous, access_rules_of(plan_.file.settings).anonymous);
+    rules.anonymous = std::min(rules.anonymous, plan_.file.settings.access().anonymous);
 
   auto table = user_table::parse(edited.users, "the cluster's users", rules.anonymous);
   if (!table) {

@@ -31,6 +31,17 @@
 
 namespace understudy {
 
+/// What a running node does with its file. next_file_action() has the rules.
+enum class file_action {
+  await_start,      ///< Waits until the node has started with the file.
+  commit,           ///< Replaces the stored settings by the file, and records the hash.
+  record,           ///< Only records the hash.
+  restart,          ///< Starts the node again.
+  report_refusal,   ///< Serves with the stored settings, and says why not with the file.
+  report_fallback,  ///< Serves with other settings, and says why not with the stored ones.
+  none
+};
+
 /// Other threads than the event loop may use only current(), started(), plan(),
 /// runs_unstored_file() and the atomic members.
 class node_settings {
@@ -39,6 +50,7 @@ class node_settings {
   struct snapshot {
     versioned_text settings;
     versioned_text users;
+    shared_settings values;  ///< The text of `settings`, parsed.
     /// The newest settings that this version of the program can parse, with the hosts and origins
     /// that the node accepts.
     cluster_config parsed;
@@ -51,15 +63,17 @@ class node_settings {
   };
 
   /// `started` is the configuration with which the node starts. `users` receives the users.
-  node_settings(cluster_config started, understudy::repair repair,
+  node_settings(cluster_config started, start_plan plan, understudy::repair repair,
                 std::shared_ptr<user_directory> users, std::shared_ptr<log_sink> log);
 
   /// Never returns null.
   std::shared_ptr<const snapshot> current() const;
   /// Adopts the settings and users of the committed `view`. Ignores an older view than before.
   void follow(const cluster_view& view);
-  /// Returns `view` as this node reads it: with its offline repair, and with_references().
-  cluster_view interpret(cluster_view view) const;
+  /// Returns upgrade_stored() of `text`, but parses no text that the node has parsed already.
+  shared_settings parse(const std::string& text) const;
+  /// Returns the stored settings `text` as this node reads them: with_references().
+  shared_settings interpret(const std::string& text) const;
 
   /// Returns the configuration that holds for the keys that take effect only at a start.
   const cluster_config& started() const { return started_; }

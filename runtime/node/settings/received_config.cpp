@@ -10,7 +10,6 @@
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/config_file/setting_table.hpp"
-#include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/file_paths.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
@@ -86,37 +85,45 @@ status check_has_services(const toml::table& root, const config_schema& schema) 
   return done{};
 }
 
-/// Returns the settings of `view`, with the tables of `file_settings` for the services and
-/// singletons that the cluster does not know yet.
-std::string with_new_groups(const cluster_view& view, const std::string& file_settings,
-                            const config_schema& schema) {
+/// Returns `settings` with the tables of `file` for the services and singletons that the cluster of
+/// `view` does not know yet.
+shared_settings with_new_groups(const shared_settings& settings, const cluster_view& view,
+                                const shared_settings& file, const config_schema& schema) {
   auto singletons = schema.singletons;  // A singleton's table is optional.
   std::erase_if(singletons, [&view](const auto& name) { return view.placements.contains(name); });
-  return with_missing_tables(
-      with_missing_tables(view.settings.text, file_settings, "service", schema.services),
-      file_settings, "singleton", singletons);
+  return with_missing_tables(with_missing_tables(settings, file, "service", schema.services), file,
+                             "singleton", singletons);
 }
 
-std::vector<node_config> other_nodes_of(const cluster_view& view, const own_settings& own) {
-  std::vector<node_config> nodes;
-  for (const auto& each : view.nodes)
-    if (each.name != own.name) nodes.push_back(contact_of(each));
-  return nodes;
+/// Reads the users file that `file` names. The view has the users, so no failure is an error.
+void read_own_users(own_file& file) {
+  if (!file.settings.access().has_users) return;
+  const auto path =
+      path_from_file(file.path, file.settings.root().table("cluster")->string("users"));
+  const auto text = load_text(path);
+  if (!text) return;
+  auto users = user_table::parse(*text, path);
+  if (users && file.error.empty()) file.users = users->to_toml();
+  // An empty file exists, and lists nobody.
+  file.listed_users = file.users.empty() ? *text + "\n" : file.users;
 }
 
 }  // namespace
 
-result<own_settings> complete_from_file(own_settings own, const std::string& file) {
-  return toml_document{file}.read([&own, &file](const toml_reader& root) {
+result<own_settings> complete_from_file(own_settings own, const toml_document& file,
+                                        config_schema schema) {
+  // No node is local, because only the shared tables matter.
+  schema.read_tables = nullptr;
+  const auto valid = load_config(file, schema, local_nodes{""}, file_purpose::settings);
+  return file.read([&](const toml_reader& root) {
     const auto from = root.with_variables();
     if (const auto cluster = from.table("cluster"); cluster && own.cluster.empty())
       own.cluster = cluster->string_or("name", "");
-    own.file = file;
-    try {
-      own.file_settings = shared_settings_of(from);
-    } catch (const config_error&) {
-      // An unset variable makes the file invalid, which does not keep a member from starting.
-    }
+    own.file = {.path = file.file(),
+                .settings = shared_settings_of(from),
+                .error = valid ? "" : valid.error().text};
+    own.file.hash_with_values = hash_with_values(own.file.settings);
+    read_own_users(own.file);
 
     // The node's own table supplies the keys that the command line has not set.
     for (const auto& node : from.elements_of("node")) {
@@ -125,7 +132,7 @@ result<own_settings> complete_from_file(own_settings own, const std::string& fil
         if (key == "name" || own.keys.contains(key)) continue;
         const auto value = node.scalar_text(key);
         const bool is_path = std::ranges::count(node_path_keys, key) > 0;
-        own.keys[key] = is_path ? path_from_file(file, value) : value;
+        own.keys[key] = is_path ? path_from_file(file.file(), value) : value;
       }
     }
     return own;
@@ -146,60 +153,62 @@ result<node_config> read_own_node(const own_settings& own, const config_schema& 
   }
 }
 
-result<cluster_config> received_config(const cluster_view& view, const own_settings& own,
-                                       const config_schema& schema, settings_source source) {
-  const auto settings = with_new_groups(view, own.file_settings, schema);
-  try {
-    // Assemble a file from the shared settings and the node's own table.
-    auto table = toml::parse(settings);
-    table.insert_or_assign("node", toml::array{own_node_table(own)});
-    if (const auto known = check_has_services(table, schema); !known) return known.error();
+result<cluster_config> received_config(const shared_settings& settings, const cluster_view& view,
+                                       const own_settings& own, const config_schema& schema,
+                                       settings_source source) try {
+  // Assemble a file from the shared settings and the node's own table.
+  const auto complete = with_new_groups(settings, view, own.file.settings, schema);
+  auto table = complete.root().raw_table();
+  table.insert_or_assign("node", toml::array{own_node_table(own)});
+  if (const auto known = check_has_services(table, schema); !known) return known.error();
+  // All nodes must have the same default, whatever their own addresses.
+  if (auto* cluster = table["cluster"].as_table()) cluster->insert("profile", "local");
 
-    // Another version of the program may have further tables, services and singletons. Allow the
-    // tables, and remove the others.
-    auto any_table = schema;
-    for (const auto& [name, value] : table) any_table.tables.emplace_back(name.str());
-    any_table.read_tables = nullptr;  // Called below, once `file_settings` are the node's own.
-    keep_only_tables(table, "service", schema.services);
-    keep_only_tables(table, "singleton", schema.singletons);
+  // Another version of the program may have further tables, services and singletons. Allow the
+  // tables, and remove the others.
+  auto any_table = schema;
+  for (const auto& [name, value] : table) any_table.tables.emplace_back(name.str());
+  keep_only_tables(table, "service", schema.services);
+  keep_only_tables(table, "singleton", schema.singletons);
 
-    // Read it as usual, and add what only this node knows.
-    const toml_reader root{table, "", received_file};
-    auto config = read_received_file(root, received_file, any_table, other_nodes_of(view, own));
-    if (!own.file.empty()) config.file = own.file;
-    config.users = path_from_file(own.file, config.users);
-    edit_origin(config) = {.shared_settings = settings,
-                           .file_settings = own.file_settings,
-                           .is_received = true,
-                           .seeds = own.seeds};
-    config.nodes.front().is_witness = own.is_witness;
+  // Read it as usual, but without variables: the settings come from other nodes, and must not
+  // expand this node's environment. Then add what only this node knows, and the other nodes.
+  const toml_reader root{table, "", received_file};
+  auto config = read_framework_tables(root, any_table, file_purpose::member);
+  if (!own.file.path.empty()) config.file = own.file.path;
+  config.users = path_from_file(own.file.path, config.users);
+  config.auto_init = false;
+  edit_origin(config) = {.settings = complete,
+                         .file_settings = own.file.settings,
+                         .file_users = own.file.users,
+                         .is_received = true,
+                         .seeds = own.seeds};
+  config.nodes.front().is_witness = own.is_witness;
+  for (const auto& each : view.nodes)
+    if (each.name != own.name) config.nodes.push_back(contact_of(each));
 
-    // The program reads its own tables last.
-    if (schema.read_tables)
-      schema.read_tables(root.for_program({schema.tables, has_references(settings)}), config);
-    if (own.cluster.empty() || own.cluster == config.name) return config;
-    return failure{errc::invalid_config, "the data directory belongs to cluster " + config.name +
-                                             ", not " + own.cluster +
-                                             "; correct the name, or use another directory"};
-  } catch (const toml::parse_error&) {
-    return failure{errc::corrupted, received_file + " are not valid TOML"};
-  } catch (const config_error& error) {
-    return without_position(error, source == settings_source::file ? own.file : "");
-  }
+  // The program reads its own tables last.
+  if (schema.read_tables)
+    schema.read_tables(root.for_program({schema.tables, complete.has_references()}), config);
+  if (own.cluster.empty() || own.cluster == config.name) return config;
+  return failure{errc::invalid_config, "the data directory belongs to cluster " + config.name +
+                                           ", not " + own.cluster +
+                                           "; correct the name, or use another directory"};
+} catch (const config_error& error) {
+  return without_position(error, source == settings_source::file ? own.file.path : "");
 }
 
 result<cluster_config> config_for_command(const cluster_view& view, const config_schema& schema) {
-  // A command is no node, but the reader needs one. Give it a stand-in.
+  // A command is no node, but app::read_config may expect a local one. Give it a stand-in.
   return received_config(
-      view,
+      upgrade_stored(view.settings.text), view,
       {"command-line", {{"address", "127.0.0.1:1"}, {"data", "unused"}, {"interface", "unused"}}},
       schema);
 }
 
-status check_nodes_could_start(cluster_view view, const std::string& settings, bool uses_tls,
-                               const config_schema& schema,
+status check_nodes_could_start(const cluster_view& view, const shared_settings& settings,
+                               bool uses_tls, const config_schema& schema,
                                const std::function<status(const cluster_config&)>& check_node) {
-  view.settings.text = settings;
   for (const auto& each : view.nodes) {
     // Describe the node as it would itself. The view lacks its local paths, so stand-ins do.
     own_settings own{each.name,
@@ -209,8 +218,10 @@ status check_nodes_could_start(cluster_view view, const std::string& settings, b
       if (each.frontends.contains(key)) own.keys[key] = each.frontends.at(key);
     own.is_witness = each.is_witness;
     if (uses_tls) own.keys["tls"] = "unused";
-    const auto config = received_config(view, own, schema);
-    if (const auto valid = config ? check_node(*config) : config.error(); !valid)
+    const auto config = received_config(settings, view, own, schema);
+    auto valid = config ? status{done{}} : config.error();
+    if (valid && check_node) valid = check_node(*config);
+    if (!valid)
       return failure{
           errc::invalid_config,
           "node " + each.name + " could not start with this file: " + valid.error().text};

@@ -100,7 +100,9 @@ std::string describe_first_difference(const std::string& one_text, const std::st
 
 std::string describe_settings_change(const std::string& before, const std::string& after) {
   std::vector<std::string> words;
-  for (const auto& each : compare_settings(before, with_removed_services(after, before)))
+  const auto stored = upgrade_stored(before);
+  const auto next = with_removed_services(upgrade_stored(after), stored);
+  for (const auto& each : compare_settings(stored, next))
     words.push_back(escape_key(each.key + ":" + each.after));
   return join_changes(words);
 }

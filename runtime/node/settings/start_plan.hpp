@@ -1,27 +1,25 @@
 #pragma once
-/// What a node has decided about its shared settings before its start, by the rules of
-/// file_rules.hpp. The plan travels in the origin of the configuration (config_origin.hpp).
+/// What a node has decided about its shared settings before its start. plan_start() makes the plan,
+/// and node_settings keeps it while the node runs.
 
-#include "runtime/node/settings/access_rules.hpp"
-#include "runtime/node/settings/file_edits.hpp"
-#include "runtime/node/settings/file_rules.hpp"
 #include "runtime/node/settings/start_record.hpp"
-
-#include <functional>
-#include <optional>
-#include <string>
-#include <vector>
 
 namespace understudy {
 
-struct cluster_view;
+enum class settings_source {
+  stored,  ///< The settings in the cluster view.
+  file,
+  last_good  ///< Those of the node's last good start, after the stored settings have failed.
+};
 
 /// The shared part of a node's own configuration file.
 struct own_file {
   bool is_applied = false;  ///< The option `--apply-settings`.
-  std::string origin = {};  ///< Names the settings in the log.
-  std::string settings = {};
-  std::string users = {};  ///< The content of the users file, or empty.
+  std::string path = {};
+  shared_settings settings = {};
+  std::string users = {};  ///< The users file. Empty unless both files are valid.
+  /// Like `users`, but also if one of the files is invalid, because it may still withdraw rights.
+  std::string listed_users = {};
   std::string error = {};  ///< Why the file is invalid or missing, or empty.
   /// The result of hash_with_values() for `settings`, or 0. It never leaves the process.
   std::uint64_t hash_with_values = 0;
@@ -29,10 +27,14 @@ struct own_file {
 
 struct start_plan {
   own_file file = {};
+  config_schema language = {};  ///< What the program's settings may contain. Has no `read_tables`.
   file_edit edit = {};  ///< How the node's files have changed since the cluster last followed them.
+  shared_settings stored = {};  ///< The settings of the view, with_references().
   settings_source source = settings_source::file;
-  bool knows_cluster = false;  ///< False if the node knew no view, so that it had only its file.
-  start_record record = {};    ///< As at the beginning of this start.
+  shared_settings settings = {};  ///< Those of `source`, with all services of the cluster.
+  bool knows_cluster = false;     ///< False if the node knew no view, so that it had only its file.
+  start_record record = {};       ///< As at the beginning of this start.
+  start_record previous = {};  ///< Of the previous start of the same build, or else of no settings.
   /// The start with the other source, if the node has chosen `source` because that has failed.
   std::optional<start_record> failed_start = {};
   /// True if the node would take the other source after a failure of this start.
@@ -43,13 +45,12 @@ struct start_plan {
   /// True if the node has replaced its data directory. It may be a new machine from an old image.
   bool has_empty_disk = true;
   bool has_stored_view = false;  ///< False if the node knew no view, or has it from another node.
-  /// The rules of the file, if the node runs it. They hold beside the cluster's
+  /// The rules of `settings`, unless those are the stored ones. They hold beside the cluster's
   /// (node_settings.hpp).
   std::optional<access_rules> file_access = {};
+  std::map<std::string, std::string> node_keys = {};  ///< The `[[node]]` table that the node runs.
   /// The keys of the ports that stay where the view has them, although the file moves them.
   std::vector<std::string> withheld_ports = {};
-  /// Checks that each node of a view would accept these settings with its addresses. May be null.
-  std::function<status(const cluster_view&, const std::string& settings)> check_nodes = {};
   /// The services that stay in RocksDB against the settings, because the node's records are there.
   std::vector<std::string> kept_in_rocksdb = {};
 };

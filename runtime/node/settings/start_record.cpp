@@ -34,15 +34,20 @@ std::string pending_files_path() {
   return std::string{cluster_id_directory} + "/EDITS";
 }
 
+// These files have the format of a view, for the sake of its checksum.
 std::optional<access_texts> load_texts(disk& storage, const std::string& path) {
   const auto stored = load_view(storage, path);
   if (!stored) return std::nullopt;
-  return access_texts{(*stored).settings.text, (*stored).users.text};
+  return access_texts{upgrade_stored((*stored).settings.text), (*stored).users.text};
 }
 
 status store_texts(disk& storage, const std::string& path, const access_texts& texts) {
+  const auto stored = load_view(storage, path);
+  const auto before = stored ? *stored : cluster_view{};
+  if (before.settings.text == texts.settings.text() && before.users.text == texts.users)
+    return done{};
   if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
-  return store_view(storage, {.settings = {texts.settings}, .users = {texts.users}}, path);
+  return store_view(storage, {.settings = {texts.settings.text()}, .users = {texts.users}}, path);
 }
 
 }  // namespace
@@ -74,15 +79,12 @@ status store_start_record(disk& storage, const start_record& record) {
   return stored;
 }
 
-// The file has the format of a view, for the sake of its checksum.
-std::string load_last_good_settings(disk& storage) {
-  const auto stored = load_view(storage, last_good_settings_path());
-  return stored ? (*stored).settings.text : "";
+shared_settings load_last_good_settings(disk& storage) {
+  return load_texts(storage, last_good_settings_path()).value_or(access_texts{}).settings;
 }
 
-status store_last_good_settings(disk& storage, const std::string& text) {
-  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
-  return store_view(storage, {.settings = {text}}, last_good_settings_path());
+status store_last_good_settings(disk& storage, const shared_settings& settings) {
+  return store_texts(storage, last_good_settings_path(), {settings});
 }
 
 std::optional<access_texts> load_settled_files(disk& storage) {
@@ -94,9 +96,7 @@ access_texts load_pending_files(disk& storage) {
 }
 
 status store_file_states(disk& storage, const access_texts& settled, const access_texts& pending) {
-  if (load_pending_files(storage) != pending)
-    if (auto stored = store_texts(storage, pending_files_path(), pending); !stored) return stored;
-  if (load_settled_files(storage) == settled) return done{};
+  if (auto stored = store_texts(storage, pending_files_path(), pending); !stored) return stored;
   return store_texts(storage, settled_files_path(), settled);
 }
 

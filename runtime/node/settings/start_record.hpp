@@ -15,7 +15,7 @@
 namespace understudy {
 
 struct start_record {
-  std::uint64_t settings_hash = 0;  ///< The result of hash_settings().
+  std::uint64_t settings_hash = 0;  ///< See shared_settings::hash().
   std::uint64_t build = 0;          ///< Identifies the program.
   /// True once this program has started with these settings on the node. A later failure then has
   /// another cause, such as a port in use or a `kill`, which other settings would not cure.
@@ -34,9 +34,10 @@ struct start_record {
 std::optional<start_record> load_start_record(disk& storage);
 status store_start_record(disk& storage, const start_record& record);
 
-/// Returns the shared settings of the last start that has succeeded, or an empty string.
-std::string load_last_good_settings(disk& storage);
-status store_last_good_settings(disk& storage, const std::string& text);
+/// Returns the settings of the last start that has succeeded, which may be empty.
+shared_settings load_last_good_settings(disk& storage);
+/// Writes nothing unless they have changed.
+status store_last_good_settings(disk& storage, const shared_settings& settings);
 
 /// Returns edited_access::settled of the node's last run, or nullopt if that is missing or damaged.
 std::optional<access_texts> load_settled_files(disk& storage);

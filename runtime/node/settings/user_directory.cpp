@@ -29,12 +29,6 @@ bool keeps_all_rights(const user_table& previous, const user_table& next) {
 
 }  // namespace
 
-user_role anonymous_role_of(const cluster_config& cluster) {
-  // By default, a cluster without users is open, and one with users requires a login.
-  return parse_user_role(cluster.anonymous)
-      .value_or(cluster.users.empty() ? user_role::operate : user_role::none);
-}
-
 std::shared_ptr<const user_table> user_directory::current() const {
   const std::lock_guard lock{mutex_};
   return table_;

@@ -25,9 +25,6 @@ enum class denial : unsigned char {
   not_permitted,   ///< The user's role or prefixes do not cover the request.
 };
 
-/// Returns the role of the clients that have not logged in.
-user_role anonymous_role_of(const cluster_config& cluster);
-
 /// The reason why a request ends when user_directory::withdrawal_count() has changed.
 inline constexpr char rights_withdrawn_text[] =
     "access rights were withdrawn while the request was waiting; repeat the request";

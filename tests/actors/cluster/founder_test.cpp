@@ -57,7 +57,7 @@ void restart_with_file(simulated_cluster& cluster, const std::string& node,
                        const std::string& further_settings = {}, const std::string& users = {}) {
   auto config = simulated_config("counter");
   config.auto_init = auto_init;
-  edit_origin(config).shared_settings += further_settings;
+  edit_origin(config).settings = parse_settings(further_settings);
   edit_origin(config).file_users = users;
   const auto program =
       make_program({.name = "counter", .services = {record_counter_service()}}, config);

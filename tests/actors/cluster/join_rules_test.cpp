@@ -12,7 +12,6 @@
 #include "runtime/live/net/links/peer_directory.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
-#include "runtime/node/settings/file_rules.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "runtime/node/settings/received_config.hpp"
 
@@ -248,6 +247,14 @@ TEST_F(SettingsRules, RefuseToDropTheProfileOfSeveralMachines) {
   EXPECT_THAT(update({base}), HasSubstr("cluster.profile is missing"));
 }
 
+// A node that adds a service sends the stored text along, also if it runs release 0.1.0.
+TEST_F(SettingsRules, AcceptARetiredKeyFromANodeButNotFromAnOperator) {
+  const auto stored = base + "idempotency_memory = 1\n";
+  state.view.settings = {stored};
+  EXPECT_FALSE(check_shared(state.view, {stored + "[service.added]"}, {}));
+  EXPECT_EQ(update({stored + "[service.added]"}), "");
+}
+
 TEST_F(SettingsRules, RefuseInvalidAndHarmfulChanges) {
   EXPECT_THAT(update({base + "partitions = 2"}), HasSubstr("cannot change"));
   EXPECT_THAT(update({base + "replication = 'leaderless'"}), HasSubstr("cannot change"));
@@ -458,33 +465,39 @@ struct ReceivedConfig : testing::Test {
       data = "private")",
                                    "test.toml", schema);
     ASSERT_TRUE(file) << file.error().text;
-    view.settings.text = origin_of(*file).shared_settings;
+    view.settings.text = (*file).file_settings();
+  }
+
+  result<cluster_config> receive(const own_settings& node, const config_schema& program) const {
+    return received_config(upgrade_stored(view.settings.text), view, node, program);
   }
 };
 
 TEST_F(ReceivedConfig, HasTheSharedSettingsWithVariablesExpandedOnce) {
   EXPECT_THAT(view.settings.text, Not(HasSubstr("private")));
-  auto config = received_config(view, own, schema);
+  auto config = receive(own, schema);
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_EQ(config->name, "demo");
   EXPECT_EQ(config->users, "${literal}");
   EXPECT_EQ(config->timing.phi_threshold, 7.5);
   EXPECT_EQ(config->services.at(0).partitions, 4u);
   EXPECT_EQ(config->nodes.at(0).name, "d");
-  EXPECT_EQ(origin_of(*config).shared_settings, view.settings.text);
+  EXPECT_EQ(origin_of(*config).settings.text(), view.settings.text);
 }
 
 TEST_F(ReceivedConfig, RejectsAnotherProgram) {
-  EXPECT_THAT(received_config(view, own, {{"shop"}, {}}).error().text,
+  EXPECT_THAT(receive(own, {{"shop"}, {}}).error().text,
               HasSubstr("this program has the service \"shop\", but the cluster does not"));
 }
 
 TEST_F(ReceivedConfig, SuitsTheProgramsFromBeforeAndAfterTheRemovalOfAService) {
-  const auto next = view.settings.text;
+  const auto next = parse_settings(view.settings.text);
   EXPECT_EQ(with_removed_services(next, next), next);
-  view.settings.text = with_removed_services(next, "[service.kv]\n[service.old]\npartitions = 2\n");
-  auto before = received_config(view, own, {{"kv", "old"}, {}});
-  auto after = received_config(view, own, schema);
+  view.settings.text =
+      with_removed_services(next, parse_settings("[service.kv]\n[service.old]\npartitions = 2\n"))
+          .text();
+  auto before = receive(own, {{"kv", "old"}, {}});
+  auto after = receive(own, schema);
   ASSERT_TRUE(before && after);
   EXPECT_EQ(before->find_service("old")->partitions, 2u);
   EXPECT_EQ(after->services.size(), 1u);
@@ -494,34 +507,35 @@ TEST_F(ReceivedConfig, SuitsTheProgramsFromBeforeAndAfterTheRemovalOfAService) {
 
 TEST_F(ReceivedConfig, LetsANodeRestartWithAProgramThatHasDroppedASingleton) {
   view.placements["cron"] = {move_protocol::lease};
-  const auto config = received_config(view, own, schema);
+  const auto config = receive(own, schema);
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_THAT(missing_groups_of(view, *config), ElementsAre("cron"));
 }
 
 TEST_F(ReceivedConfig, TakesOnlyAnUnknownServiceFromTheNodesFile) {
   auto with_file = own;
-  with_file.file_settings = "[service.kv]\npartitions = 9\n[service.shop]\npartitions = 2\n";
-  auto config = received_config(view, with_file, {{"kv", "shop"}, {}});
+  with_file.file.settings =
+      parse_settings("[service.kv]\npartitions = 9\n[service.shop]\npartitions = 2\n");
+  auto config = receive(with_file, {{"kv", "shop"}, {}});
   ASSERT_TRUE(config) << config.error().text;
   EXPECT_EQ(config->find_service("kv")->partitions, 4u);
   EXPECT_EQ(config->find_service("shop")->partitions, 2u);
 }
 
-TEST_F(ReceivedConfig, IgnoresTheRemovedKeyExistingOnlyInStoredSettings) {
-  const std::string head = "[service.kv]\n[cluster]\nname = 'demo'\n";
-  const std::string node = "[[node]]\nname = 'a'\naddress = '127.0.0.1:1'\ndata = 'a'";
-  view.settings.text = head + "existing = true\n";
-  EXPECT_TRUE(received_config(view, own, schema));
-  EXPECT_THAT(parse_config(view.settings.text + node, "x", schema).error().text,
-              HasSubstr("auto_init = false"));
-  const auto file = parse_config(head + "auto_init = false\n" + node, "x", schema);
-  EXPECT_TRUE(compare_settings(view.settings.text, origin_of(*file).shared_settings).empty());
+TEST_F(ReceivedConfig, HasTheSameDefaultsAtAnyAddress) {
+  view.settings.text = "[cluster]\nname = 'demo'\ninsecure = true\n[service.kv]\n";
+  for (const auto* address : {"127.0.0.1:4", "10.0.0.4:4"}) {
+    auto config = receive({"d", {{"address", address}, {"data", "d"}}}, schema);
+    ASSERT_TRUE(config) << config.error().text;
+    EXPECT_EQ(config->profile, "local");
+    EXPECT_FALSE(config->auto_init);
+  }
 }
 
 TEST_F(ReceivedConfig, FollowsRatesAtOnceAndNamesTheOtherKeys) {
   const auto users = std::make_shared<user_directory>(nullptr, nullptr, nullptr);
-  node_settings settings{*received_config(view, own, schema), {}, users, nullptr};
+  const start_plan plan{.source = settings_source::stored, .has_stored_view = true};
+  node_settings settings{*receive(own, schema), plan, {}, users, nullptr};
   const auto snapshot_rate = settings.snapshot_rate();
   EXPECT_TRUE(users->current()->is_pending());
   view.settings.text +=

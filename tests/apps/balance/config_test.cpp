@@ -77,13 +77,13 @@ TEST(BalanceConfig, ReadsZoneBackendsAndChecks) {
 TEST(BalanceConfig, TakesCommandsOnlyFromTheOwnFile) {
   using command = std::vector<std::string>;
   const auto command_of = [](const std::string& stored, const std::string& own_file) {
-    understudy::cluster_view view;
-    view.settings.text = "[cluster]\nname = 'demo'\n" + zone + stored;
+    const auto settings = understudy::upgrade_stored("[cluster]\nname = 'demo'\n" + zone + stored);
     const understudy::own_settings own{.name = "a",
                                        .keys = {{"address", "127.0.0.1:7101"}, {"data", "a"}},
-                                       .file_settings = own_file};
+                                       .file = {.settings = understudy::parse_settings(own_file)}};
     outcome read;
-    EXPECT_TRUE(understudy::received_config(view, own, schema_for(read))) << stored << own_file;
+    EXPECT_TRUE(understudy::received_config(settings, {}, own, schema_for(read)))
+        << stored << own_file;
     return read.value.checks.at(0).check.probe.command;
   };
   const std::string own_default = "[check]\ncommand = ['/bin/default']\n";

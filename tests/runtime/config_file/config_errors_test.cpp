@@ -204,15 +204,6 @@ TEST(ConfigError, RejectsUnknownService) {
             "demo.toml:3: service.counter: this program has no such service; it has kv");
 }
 
-TEST(ConfigError, NamesTheSuccessorOfAStatelessService) {
-  const std::string advice =
-      "replication: a service always stores records; make stateless code a plain actor with "
-      "on_each_node(), and remove this table";
-  EXPECT_EQ(after_cluster("replication = \"none\"\n"), "demo.toml:4: service.kv." + advice);
-  EXPECT_EQ(after_cluster("[service.echo]\nreplication = \"none\"\n"),
-            "demo.toml:5: service.echo." + advice);
-}
-
 TEST(ConfigError, ReservesTheNodeNameAny) {
   const auto error = after_cluster("[[node]]\nname = \"any\"\n");
   EXPECT_NE(error.find("\"any\" stands for any node"), std::string::npos) << error;
@@ -233,7 +224,6 @@ TEST(ConfigError, RejectsKeysUnsupportedByLeaderLeader) {
             "\"local\" reads, because another leader may have a newer write that is not replicated "
             "yet; use \"leader-follower\", or remove this key");
   EXPECT_EQ(error("reads = \"50ms\"\n"), error("reads = \"linearizable\"\n"));
-  EXPECT_NE(error("idempotency_memory = 1\n").find("a share of memory_max"), std::string::npos);
   EXPECT_EQ(error("read_lease = true\n"),
             "demo.toml:5: service.kv.read_lease: needs replication = \"leader-follower\"; remove "
             "this key");

@@ -3,7 +3,6 @@
 #include <understudy/config.hpp>
 
 #include "runtime/config_file/config_origin.hpp"
-#include "runtime/config_file/shared_settings.hpp"
 
 #include <gtest/gtest.h>
 
@@ -85,9 +84,7 @@ TEST(Config, DefaultsToTheLocalProfileOnlyOnLoopback) {
         "x.toml", kv_schema);
     ASSERT_TRUE(config) << config.error().text;
     EXPECT_EQ(config->timing.heartbeat, understudy::timing::profile(profile)->heartbeat);
-    EXPECT_EQ(
-        understudy::parse_shared_settings(understudy::origin_of(*config).shared_settings)->profile,
-        profile);
+    EXPECT_EQ((*understudy::origin_of(*config).settings.tables()).profile, profile);
     EXPECT_EQ(config->auto_init, config->profile == "local");
   }
 }
@@ -125,27 +122,9 @@ TEST(Config, ParsesAcknowledgementAndDurability) {
   EXPECT_EQ(acknowledged("").in_sync_lag, std::chrono::milliseconds{2000})
       << "four leader heartbeats";
   EXPECT_EQ(acknowledged("").sync_interval, std::chrono::milliseconds{0});
-  for (const std::string pattern : {"leader-leader", "leaderless"}) {
-    const auto stored = understudy::parse_shared_settings(
-        "[cluster]\nname='x'\n[service.kv]\ndurability='interval'\nsync_interval_ms="
-        "20\nreplication='" +
-        pattern + "'");
-    EXPECT_EQ((*stored).services.at(0).sync_interval, std::chrono::milliseconds{0});
-  }
   EXPECT_EQ(acknowledged("durability='interval'\n").sync_interval, std::chrono::milliseconds{100});
   EXPECT_EQ(acknowledged("durability='interval'\nsync_interval_ms=20\n").sync_interval,
             std::chrono::milliseconds{20});
-}
-
-TEST(Config, LoadsAStoredLinearizableAsQuorumButRefusesItAsAChange) {
-  const auto with = [](const std::string& reads) {
-    return "[cluster]\nname='x'\n[service.kv]\nreplication='leaderless'\nreads='" + reads + "'\n";
-  };
-  const auto stored = with("linearizable");
-  EXPECT_EQ(to_string(understudy::parse_shared_settings(stored)->services.at(0).reads), "quorum");
-  EXPECT_TRUE(understudy::compare_settings(stored, with("quorum")).empty());
-  EXPECT_TRUE(understudy::check_settings_change(stored, stored + "[service.added]\n"));
-  EXPECT_FALSE(understudy::check_settings_change(with("local"), stored));
 }
 
 TEST(Config, ParsesStateBackend) {
@@ -221,19 +200,6 @@ TEST(Config, DerivesLeaderlessReadLevelFromAcknowledge) {
   EXPECT_EQ(level_with("acknowledge = \"all\"\n"), level::quorum);
   EXPECT_EQ(level_with("acknowledge = \"async\"\n"), level::local);
   EXPECT_EQ(level_with("acknowledge = \"async\"\nreads = \"quorum\"\n"), level::quorum);
-}
-
-TEST(StoredSettings, LoadWithoutTheirStatelessServices) {
-  using namespace understudy;
-  const std::string current = "[cluster]\nname = 'demo'\n[service.kv]\n";
-  const auto stored = current + "[service.echo]\nreplication = 'none'\n";
-  auto parsed = parse_shared_settings(stored);
-  ASSERT_TRUE(parsed) << parsed.error().text;
-  EXPECT_EQ(parsed->services.size(), 1u);
-  EXPECT_TRUE(compare_settings(stored, current).empty());
-  EXPECT_EQ(with_removed_services(current, stored), current);
-  EXPECT_TRUE(check_settings_change(stored, current + "[service.echo]\n"));
-  EXPECT_FALSE(check_settings_change(current, stored));
 }
 
 }  // namespace

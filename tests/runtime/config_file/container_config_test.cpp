@@ -4,6 +4,7 @@
 #include "runtime/config_file/former_paths.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/config/program_state.hpp"
+#include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/config/variables.hpp"
 #include "tests/support/temporary_directory.hpp"
 
@@ -35,7 +36,7 @@ struct ContainerConfig : testing::Test {
   /// Loads a file in which `text` starts in line 4, within [cluster].
   result<cluster_config> load(const std::string& text, const local_nodes& local = {}) const {
     std::ofstream{directory / "kv.toml"} << "[service.kv]\n[cluster]\nname = \"x\"\n" << text;
-    return load_config(directory / "kv.toml", {{"kv"}, {"redis"}}, local);
+    return load_config(toml_document{directory / "kv.toml"}, {{"kv"}, {"redis"}}, local);
   }
   std::string problem(const std::string& text, const local_nodes& local = {}) const {
     auto config = load(text, local);
@@ -90,10 +91,11 @@ TEST_F(ContainerConfig, LinkToTheFileMeansTheSamePaths) {
   fs::create_directories(root / "etc/data");
   fs::create_symlink("../kv.toml", root / "etc/kv.toml");
   EXPECT_EQ(data_through(root / "etc/kv.toml"), root / "data");
-  EXPECT_TRUE(check_former_paths(root / "kv.toml", {"a"}));
-  EXPECT_FALSE(check_former_paths(root / "etc/kv.toml", {"a"})) << "the link may have changed";
+  EXPECT_TRUE(check_former_paths(toml_document{root / "kv.toml"}, {"a"}));
+  EXPECT_FALSE(check_former_paths(toml_document{root / "etc/kv.toml"}, {"a"}))
+      << "the link may have changed";
   std::ofstream{root / "etc/data/MANIFEST"}.flush();
-  EXPECT_FALSE(check_former_paths(root / "etc/kv.toml", {"a"}));
+  EXPECT_FALSE(check_former_paths(toml_document{root / "etc/kv.toml"}, {"a"}));
 
   // A ConfigMap has this layout.
   fs::create_directories(root / "pod/..2027_01_09");
@@ -101,7 +103,7 @@ TEST_F(ContainerConfig, LinkToTheFileMeansTheSamePaths) {
   fs::create_symlink("..2027_01_09", root / "pod/..data");
   fs::create_symlink("..data/kv.toml", root / "pod/kv.toml");
   EXPECT_EQ(data_through(root / "pod/kv.toml"), root / "pod/data");
-  EXPECT_TRUE(check_former_paths(root / "pod/kv.toml", {"a"}));
+  EXPECT_TRUE(check_former_paths(toml_document{root / "pod/kv.toml"}, {"a"}));
 }
 
 TEST_F(ContainerConfig, DataThatMayBeAMissingVolumeCreatesNoClusterByDefault) {
@@ -142,15 +144,15 @@ TEST_F(ContainerConfig, FilesThatExistOnlyInTheWorkingDirectoryAreNotLeftBehind)
   for (const std::string key : {"data", "tls", "audit_file", "users"}) {
     const auto content = key == "data" ? "data/MANIFEST" : key;
     create(process.directory / content);
-    const auto refused = check_former_paths(file, {"a"});
+    const auto refused = check_former_paths(toml_document{file}, {"a"});
     ASSERT_FALSE(refused) << key;
     EXPECT_THAT(refused.error().text, HasSubstr("write " + key + " = \"/"));
     if (key != "users") {
-      EXPECT_TRUE(check_former_paths(file, {"b"}));
-      EXPECT_TRUE(check_former_paths(file, {"a"}, {{key, "from the command line"}}));
+      EXPECT_TRUE(check_former_paths(toml_document{file}, {"b"}));
+      EXPECT_TRUE(check_former_paths(toml_document{file}, {"a"}, {{key, "from the command line"}}));
     }
     create(directory / content);
-    EXPECT_TRUE(check_former_paths(file, {"a"}));
+    EXPECT_TRUE(check_former_paths(toml_document{file}, {"a"}));
   }
 }
 

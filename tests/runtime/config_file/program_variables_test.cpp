@@ -85,18 +85,18 @@ TEST_F(ProgramVariables, AppearInErrorsAsReferences) {
 TEST_F(ProgramVariables, ReplaceOnlyTheValuesThatTheFirstReleaseHasStored) {
   const auto file = stored("[own]\nkey = '${US_PROGRAM_KEY}'\nlist = ['a', '${X}']\nsize = 1");
   const auto former = in_first_release("[own]\nkey = 'older'\nlist = ['b', 'x']\nsize = 2");
-  EXPECT_EQ(with_references(former, file),
+  EXPECT_EQ(with_references(upgrade_stored(former), parse_settings(file)).text(),
             stored("[own]\nkey = '${US_PROGRAM_KEY}'\nlist = ['b', '${X}']\nsize = 2"));
 
   // An operator has applied this value on purpose.
-  const auto applied = stored("[own]\nkey = 'plain'\n[service]");
-  EXPECT_EQ(with_references(applied, file), applied);
-  EXPECT_TRUE(has_references(with_removed_services(applied, "[service.old]")));
+  const auto applied = upgrade_stored(stored("[own]\nkey = 'plain'\n[service]"));
+  EXPECT_EQ(with_references(applied, parse_settings(file)), applied);
+  EXPECT_TRUE(with_removed_services(applied, parse_settings("[service.old]")).has_references());
 
   // The first release has stored `$${x}` without its escape.
   EXPECT_EQ(receive(in_first_release("[own]\nkey = '${x}'"), read_plain), "${x}");
-  EXPECT_EQ(hash_with_values(stored("[own]\nkey = '${US_PROGRAM_KEY}'")),
-            hash_settings(in_first_release("[own]\nkey = 'planted-secret'")));
+  EXPECT_EQ(hash_with_values(parse_settings(stored("[own]\nkey = '${US_PROGRAM_KEY}'"))),
+            upgrade_stored(in_first_release("[own]\nkey = 'planted-secret'")).hash());
 }
 
 }  // namespace

@@ -12,8 +12,8 @@ using testing::HasSubstr;
 
 constexpr const char* with_logins = "users = 'users.toml'\n";
 
-std::string cluster_table(const std::string& keys) {
-  return "[cluster]\nname = 'demo'\n" + keys;
+shared_settings cluster_table(const std::string& keys) {
+  return parse_settings("[cluster]\nname = 'demo'\n" + keys);
 }
 
 /// Returns the table of a user, whose secrets are numbers that belong to that user alone.
@@ -70,7 +70,7 @@ TEST(FileEdit, WithdrawsOnlyTheRulesThatItDropsAndTheClusterGrants) {
     SCOPED_TRACE(each.before + " -> " + each.after + " against " + each.cluster);
     const auto access = apply_file_edit({{cluster_table(each.before)}, {cluster_table(each.after)}},
                                         {cluster_table(each.cluster), users}, "kv.toml");
-    EXPECT_EQ(access.rules, access_rules_of(cluster_table(each.granted)));
+    EXPECT_EQ(access.rules, cluster_table(each.granted).access());
     EXPECT_EQ(steps_of(access), each.steps);
     EXPECT_EQ(access.settled.settings,
               cluster_table(each.steps.empty() ? each.after : each.before));

@@ -1,4 +1,3 @@
-#include "runtime/node/settings/access_rules.hpp"
 #include "runtime/node/settings/file_rules.hpp"
 
 #include <gmock/gmock.h>
@@ -47,9 +46,8 @@ const file_case file_cases[] = {
      file_action::none},
 };
 
-TEST(FileRules, ChooseTheSourceAndTheStep) {
+TEST(FileRules, ChooseTheStep) {
   for (const auto& each : file_cases) {
-    EXPECT_EQ(choose_source(each.file), each.source) << each.example;
     const running_facts node{.source = each.source,
                              .has_started = true,
                              .has_values_of_file = each.file.equals_stored_settings};
@@ -89,33 +87,27 @@ TEST(FileRules, RetryFailedSettingsWithAPauseThatDoubles) {
   EXPECT_EQ(after_both_have_failed(100), 1023u);
 }
 
+status may_run(const std::string& stored, const std::string& file, bool is_new) {
+  return check_file_may_run(upgrade_stored(stored), parse_settings(file), is_new);
+}
+
 TEST(FileRules, RefuseAFileThatTheDataForbids) {
   const std::string file = "cluster.name = 'demo'\nservice.kv.replicas = 3\n";
   const std::string of_later_release = "log.later_key = 1\n";
   for (const auto& stored : {file, file + of_later_release}) {
-    EXPECT_TRUE(check_file_may_run(stored, file + "timing.phi_threshold = 3", true));
-    EXPECT_TRUE(check_file_may_run(stored, file + "service.kv.state = 'rocksdb'", true));
-    EXPECT_FALSE(check_file_may_run(stored + "service.kv.state = 'rocksdb'", file, true));
+    EXPECT_TRUE(may_run(stored, file + "timing.phi_threshold = 3", true));
+    EXPECT_TRUE(may_run(stored, file + "service.kv.state = 'rocksdb'", true));
+    EXPECT_FALSE(may_run(stored + "service.kv.state = 'rocksdb'", file, true));
     for (const auto* key : {"partitions = 2", "replication = 'leaderless'"})
-      EXPECT_FALSE(check_file_may_run(stored, file + "service.kv." + key, true)) << key;
+      EXPECT_FALSE(may_run(stored, file + "service.kv." + key, true)) << key;
   }
 }
 
 TEST(FileRules, LetAnOldFileLeaveRocksDbButNotTls) {
   const std::string file = "cluster.name = 'demo'\nservice.kv.replicas = 3\n";
-  EXPECT_TRUE(check_file_may_run(file + "service.kv.state = 'rocksdb'", file, false));
-  EXPECT_FALSE(check_file_may_run(file, file + "cluster.insecure = true", false));
-  EXPECT_TRUE(check_file_may_run(file, file + "cluster.insecure = true", true));
-}
-
-TEST(AccessRules, AreReadFromSettingsThatAreOtherwiseInvalid) {
-  const auto rules = access_rules_of(
-      "[cluster]\nanonymous = 'read'\nhttp_hosts = ['a.example', 'b.example']\nlater_key = 1");
-  EXPECT_EQ(rules.anonymous, user_role::read);
-  const auto both = stricter_of(access_rules_of("cluster.http_hosts = ['b.example']"), rules);
-  EXPECT_EQ(both.anonymous, user_role::read);
-  EXPECT_THAT(both.http_hosts, testing::ElementsAre("b.example"));
-  EXPECT_EQ(access_rules_of("cluster.anonymous = 'later role'").anonymous, user_role::none);
+  EXPECT_TRUE(may_run(file + "service.kv.state = 'rocksdb'", file, false));
+  EXPECT_FALSE(may_run(file, file + "cluster.insecure = true", false));
+  EXPECT_TRUE(may_run(file, file + "cluster.insecure = true", true));
 }
 
 TEST(RestartTurns, LeaveSecondsBetweenAnyTwoNodesAndReachEach) {

@@ -8,13 +8,12 @@
 #include "apps/cli/command_table.hpp"
 #include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/table.hpp"
-#include "runtime/config_file/shared_settings.hpp"
+#include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/controller_client.hpp"
-#include "runtime/node/settings/access_rules.hpp"
 #include "runtime/node/settings/repair.hpp"
 
 #include <algorithm>
@@ -62,8 +61,9 @@ result<bool> apply_first_users(const settings_options& options, const cluster_co
     return store ? (*store).load() : store.error();
   }();
   if (!settings) return settings.error();
-  const auto next = with_removed_services(file.file_settings(), *settings);
-  if (access_rules_of(*settings).has_users || !check_settings_change(*settings, next)) return false;
+  const auto stored = upgrade_stored(*settings);
+  const auto next = with_removed_services(origin_of(file).file_settings, stored);
+  if (stored.access().has_users || !check_settings_change(stored, next)) return false;
 
   const auto store = open({.is_users = true});
   const auto users = store ? with_first_users(*store, file.users) : store.error();
@@ -89,9 +89,10 @@ int run_settings_command(const settings_options& options, const cluster_config& 
     print_document(*current);
     return exit_ok;
   }
-  const auto next = with_removed_services(file.file_settings(), *current);
-  const auto differences = compare_settings(*current, next);
-  auto checked = check_settings_change(*current, next);
+  const auto stored = upgrade_stored(*current);
+  const auto next = with_removed_services(origin_of(file).file_settings, stored);
+  const auto differences = compare_settings(stored, next);
+  auto checked = check_settings_change(stored, next);
   for (const auto& each : differences)
     print_line("{}{}", each.describe(), each.is_live() || !checked ? "" : "  (needs a restart)");
   if (differences.empty()) print_line("{} does not differ from the cluster's settings", file.file);
@@ -99,7 +100,7 @@ int run_settings_command(const settings_options& options, const cluster_config& 
   if (differences.empty()) return exit_ok;
   // The cluster would refuse these settings for lack of the users that a dry run has not added.
   if (options.dry_run && *brings_users) return exit_ok;
-  if (const auto saved = (*store).save(next); !saved)
+  if (const auto saved = (*store).save(next.text()); !saved)
     return report_failure(
         (saved.error().code == errc::invalid_input ? "nothing was changed: " : "") +
         saved.error().text);
@@ -203,7 +204,7 @@ text_store cluster_store(const discovered_cluster& found, store_options options)
     const auto called = call(request, reply);
     const auto behind = read_names(reply.asReader().getBehind());
     const bool changes_access =
-        !options.is_users && access_rules_of(text) != access_rules_of(loaded->text);
+        !options.is_users && parse_settings(text).access() != upgrade_stored(loaded->text).access();
     if (called && (options.withdraws_rights || changes_access)) return require_confirmation(behind);
     warn_of_nodes_behind(behind);
     return called;
@@ -241,7 +242,8 @@ result<text_store> offline_store(const app& application, const std::string& dire
       return !each.file_keys.empty() || !each.key_hash.empty();
     });
     if (valid && !options.is_users)
-      valid = check_program_settings(application, *view, *text, uses_tls, /*checks_ports=*/false);
+      valid = check_program_settings(application, *view, parse_settings(*text), uses_tls,
+                                     /*checks_ports=*/false);
     if (!valid || options.only_checks) return valid;
     const auto stored = store_repair(*disk, next);
     if (stored)

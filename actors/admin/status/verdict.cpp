@@ -439,16 +439,6 @@ findings::message_backlog find_backlog(message::NodeStatus::Reader status) {
   return {};
 }
 
-/// Returns true if `status` has the notice that `handler` is parked.
-bool has_parking_notice(message::NodeStatus::Reader status, capnp::Text::Reader handler) {
-  for (const auto each : status.getNotices()) {
-    if (parse_finding_code(each.getCode().cStr()) != finding_code::handler_parked) continue;
-    if (const auto values = each.getValues(); values.size() > 0 && values[0] == handler)
-      return true;
-  }
-  return false;
-}
-
 void add_resource_findings(const node_health& node, finding_list& found) {
   const name_list nodes{node.name};
   const auto status = *node.status;
@@ -470,9 +460,6 @@ void add_resource_findings(const node_health& node, finding_list& found) {
   for (auto outbox : status.getOutboxes())
     if (outbox.hasBlocked())
       found.push_back(findings::messages_blocked(nodes, outbox.getService(), outbox.getBlocked()));
-  // Only a node of an earlier version lists a parked task without a notice about it.
-  for (auto task : status.getParkedTasks())
-    if (!has_parking_notice(status, task)) found.push_back(findings::task_parked(nodes, task));
 }
 
 /// Returns the finding of `notice`. A code of a newer release keeps the sender's texts.

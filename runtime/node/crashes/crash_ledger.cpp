@@ -25,37 +25,13 @@ crash_record* find_same(std::vector<crash_record>& all, const crash_record& cras
   return found != all.end() ? &*found : nullptr;
 }
 
-/// Returns true if nodes of an earlier version count `crash` against a periodic task. They park the
-/// task until an operator resumes its crashes, which a node can do only for those that it knows.
-bool awaits_resume(const crash_record& crash) {
-  const bool is_of_earlier_version = crash.release == release_id::unknown;
-  const bool is_of_task = crash.subject.item != 0 && crash.handler.starts_with("periodic task");
-  return is_of_earlier_version && is_of_task && !crash.is_resumed;
-}
-
 using class_names = std::set<std::string, std::less<>>;
 
-/// Adds the classes that have crashed after `limit`, or that await a resume, to `classes`.
+/// Adds the classes that have crashed after `limit` to `classes`.
 void add_recent_classes(std::span<const crash_record> crashes, time_point limit,
                         class_names& classes) {
   for (const auto& each : crashes)
-    if (each.at > limit || awaits_resume(each)) classes.emplace(class_of_handler(each.handler));
-}
-
-/// Merges another report of the same crash into `known`. Returns true if that has changed.
-bool merge_report(crash_record& known, const crash_record& reported) {
-  // A resumed crash stays as a tombstone, or a node that was down would bring the crash back.
-  const bool is_resumed_now = reported.is_resumed && !known.is_resumed;
-  if (is_resumed_now) known.is_resumed = true;
-
-  // A node of an earlier version passes a crash on without the fields that it does not know.
-  const bool is_more_complete =
-      known.release == release_id::unknown && reported.release != release_id::unknown;
-  if (is_more_complete) {
-    known.release = reported.release;
-    known.subject = reported.subject;
-  }
-  return is_resumed_now || is_more_complete;
+    if (each.at > limit) classes.emplace(class_of_handler(each.handler));
 }
 
 }  // namespace
@@ -79,7 +55,10 @@ bool crash_ledger::add(std::span<const crash_record> crashes, time_point now) {
   std::vector<const crash_record*> added;
   for (const auto& each : crashes) {
     if (auto* known = find_same(next, each)) {
-      has_changed |= merge_report(*known, each);
+      // A resumed crash stays as a tombstone, or a node that was down would bring the crash back.
+      if (!each.is_resumed || known->is_resumed) continue;
+      known->is_resumed = true;
+      has_changed = true;
     } else if (recent_classes.contains(class_of_handler(each.handler))) {
       next.push_back(each);
       added.push_back(&each);

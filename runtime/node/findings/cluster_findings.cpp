@@ -257,12 +257,6 @@ finding messages_blocked(const node_names& nodes, const std::string& service,
   return {finding_code::messages_blocked, nodes, reason, next_step, {service, obstacle}};
 }
 
-finding task_parked(const node_names& nodes, const std::string& task) {
-  const auto reason = fmt::format("{} is parked on {} after two crashes", task, join_names(nodes));
-  const auto* next_step = "fix the task, then run dead-letters resume";
-  return {finding_code::task_parked, nodes, reason, next_step, {task}};
-}
-
 finding step_missing(const node_names& nodes, const missing_step& missing) {
   return lacking_program(finding_code::step_missing, nodes, missing);
 }

@@ -90,7 +90,6 @@ finding no_takeover(const std::string& holder, const std::string& group,
 
 finding messages_blocked(const node_names& nodes, const std::string& service,
                          const std::string& obstacle);
-finding task_parked(const node_names& nodes, const std::string& task);
 finding step_missing(const node_names& nodes, const missing_step& missing);
 finding step_missing_in_upgrade(const node_names& nodes, const missing_step& missing);
 finding handler_missing(const std::string& receiver, const std::string& type);

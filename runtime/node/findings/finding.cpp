@@ -89,7 +89,6 @@ constexpr finding_kind finding_table[] = {
     {finding_code::edit_not_applied, "edit_not_applied", degraded},
     {finding_code::restart_needed, "restart_needed", degraded},
     {finding_code::messages_blocked, "messages_blocked", degraded},
-    {finding_code::task_parked, "task_parked", degraded},
     {finding_code::metadata_unavailable, "metadata_unavailable", degraded},
     {finding_code::services_not_added, "services_not_added", degraded},
     {finding_code::no_room, "no_room", degraded},

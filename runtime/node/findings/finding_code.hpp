@@ -80,7 +80,6 @@ enum class finding_code : unsigned char {
   edit_not_applied,
   restart_needed,
   messages_blocked,
-  task_parked,
   metadata_unavailable,
   services_not_added,
   no_room,

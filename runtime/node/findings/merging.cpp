@@ -135,7 +135,6 @@ std::optional<finding> rebuild_finding(finding_code code, const std::vector<std:
       return findings::restart_needed(nodes, value.text(0), value.number<std::size_t>(1));
     case finding_code::messages_blocked:
       return findings::messages_blocked(nodes, value.text(0), value.text(1));
-    case finding_code::task_parked: return findings::task_parked(nodes, value.text(0));
     case finding_code::start_failed: return findings::start_failed(nodes, value.text(0));
     case finding_code::release_failing: return findings::release_failing(nodes, value.text(0));
     case finding_code::file_differs: return findings::file_differs(nodes, value.text(0));

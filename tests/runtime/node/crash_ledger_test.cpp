@@ -245,29 +245,6 @@ TEST_F(CrashRules, DoNotDependOnTheOrderOrTheAgeOfTheReports) {
   EXPECT_FALSE(ledger.add(chain, now)) << "or two nodes would report without end";
 }
 
-TEST_F(CrashRules, TakeTheReleaseThatAnEarlierVersionHasDropped) {
-  auto crashed = record_of(work_of("", ""), release_id::unknown);
-  add(crashed);
-  crashed.release = own_release;
-  EXPECT_TRUE(add(crashed));
-  crashed.release = release_id::unknown;
-  EXPECT_FALSE(add(crashed));
-  EXPECT_EQ(parked_s(""), 60);
-}
-
-TEST_F(CrashRules, KeepTheCrashOfAnEarlierVersionsTaskUntilItIsResumed) {
-  auto crashed = record_of({"periodic task of kv", {.item = 1}}, release_id::unknown);
-  now += 24h;
-  EXPECT_TRUE(add(crashed));
-  EXPECT_FALSE(ledger.expire(now));
-  EXPECT_FALSE(ledger.remembers_crashes());
-
-  crashed.is_resumed = true;
-  EXPECT_TRUE(add(crashed)) << "so that the other nodes hear of it";
-  EXPECT_TRUE(ledger.expire(now));
-  EXPECT_FALSE(add(crashed));
-}
-
 TEST_F(CrashRules, KeepABoundedNumberOfCrashes) {
   const auto oldest = record_of(work_of("x", "ann"));
   for (int i = 0; i < 300; ++i) {

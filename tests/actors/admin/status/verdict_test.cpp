@@ -205,17 +205,6 @@ TEST_F(Verdict, WarnsAboutNodesOnOneMachine) {
   EXPECT_THAT(verdict(), StartsWith("healthy"));
 }
 
-TEST_F(Verdict, NamesAParkedTaskOfAnyVersionOnce) {
-  report_healthy_raft();
-  auto status = report("b", "abc", raft("follower", "a"));
-  status.initParkedTasks(1).set(0, "periodic task of kv");
-  EXPECT_EQ(codes(), "task_parked");
-
-  post_notice(status, "handler_parked", "a");
-  status.getNotices()[0].getValues().set(0, "periodic task of kv");
-  EXPECT_EQ(codes(), "handler_parked");
-}
-
 TEST_F(Verdict, IsUnavailableIfNoNodeResponds) {
   EXPECT_THAT(verdict(), StartsWith("unavailable: no node responds |"));
   observations[0].error = "nothing listens";

@@ -1,10 +1,8 @@
 #include "runtime/node/crashes/crash_record.hpp"
 
 #include "messages/text.hpp"
-#include "runtime/core/records/key_hash.hpp"
 
 #include <algorithm>
-#include <cstddef>
 
 namespace understudy {
 
@@ -30,17 +28,10 @@ std::uint64_t id_of(const work_subject& subject) {
   return subject.item != 0 ? subject.item : subject.key;
 }
 
-/// Sets the key and the item of `subject`, which has its shown key already.
 void identify(work_subject& subject, std::uint8_t kind, std::uint64_t id,
               std::uint64_t key_of_item) {
-  if (kind != id_is_item) {
-    subject.key = id;
-    return;
-  }
-  subject.item = id;
-  subject.key = key_of_item;
-  // An earlier version has recorded only the text of the key.
-  if (key_of_item == 0 && subject.key_size > 0) subject.key = key_hash(subject.shown_key());
+  subject.item = kind == id_is_item ? id : 0;
+  subject.key = kind == id_is_item ? key_of_item : id;
 }
 
 }  // namespace
@@ -142,22 +133,16 @@ std::string encode_crash_file(const std::vector<crash_record>& crashes, const cl
 }
 
 std::vector<crash_record> decode_crash_file(std::string_view bytes, const clock& time) {
-  constexpr auto bytes_min = offsetof(crash_entry, extension);
   const std::string_view tag{crash_entry::entry_tag.data(), crash_entry::entry_tag.size()};
-  const std::string_view extension_tag{crash_entry::extension_tag.data(),
-                                       crash_entry::extension_tag.size()};
   std::vector<crash_record> crashes;
   // A full disk may have cut an entry short, which shifts all later ones. Each entry starts with
   // the tag, so a search from the end of the file finds the complete entries.
-  while (bytes.size() >= bytes_min) {
-    const auto start = bytes.rfind(tag, bytes.size() - bytes_min);
+  while (bytes.size() >= sizeof(crash_entry)) {
+    const auto start = bytes.rfind(tag, bytes.size() - sizeof(crash_entry));
     if (start == bytes.npos) break;
-    const auto found = bytes.substr(start);
-    const bool has_extension =
-        found.size() >= sizeof(crash_entry) && found.substr(bytes_min).starts_with(extension_tag);
     crash_entry entry;
-    found.copy(reinterpret_cast<char*>(&entry), has_extension ? sizeof entry : bytes_min);
-    crashes.push_back(entry.to_record(time));
+    bytes.copy(reinterpret_cast<char*>(&entry), sizeof entry, start);
+    if (entry.extension == crash_entry::extension_tag) crashes.push_back(entry.to_record(time));
     bytes = bytes.substr(0, start);
   }
   return crashes;

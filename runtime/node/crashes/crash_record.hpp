@@ -44,9 +44,6 @@ void write_crash(message::Crash::Builder out, const crash_record& crash, time_po
 crash_record read_crash(message::Crash::Reader crash, time_point now);
 
 /// One entry of the file. A signal handler can fill and write it without allocating memory.
-///
-/// The entries of earlier versions end before `extension`. Those versions find an entry by its tag,
-/// and skip what follows it, so they can read this file after a rollback.
 struct crash_entry {
   static constexpr std::array<char, 8> entry_tag{'c', 'r', 'a', 's', 'h', ' ', '2', '\n'};
   static constexpr std::array<char, 8> extension_tag{'r', 'e', 'l', 'e', 'a', 's', 'e', '\n'};

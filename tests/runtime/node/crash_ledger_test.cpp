@@ -255,7 +255,7 @@ TEST_F(CrashRules, KeepABoundedNumberOfCrashes) {
   EXPECT_EQ(ledger.crashes().size(), crash_ledger::crashes_max);
 }
 
-TEST(CrashFile, KeepsTheKeyOfAnItemAndTheReleaseBehindTheEarlierFormat) {
+TEST(CrashFile, KeepsTheKeyOfAnItemAndTheRelease) {
   static_assert(offsetof(crash_entry, extension) == 376);
   const movable_clock time;
   const auto work = running_work::of_item("Ring", std::string(100, 'k'), 5);
@@ -266,7 +266,10 @@ TEST(CrashFile, KeepsTheKeyOfAnItemAndTheReleaseBehindTheEarlierFormat) {
   EXPECT_EQ(crash.subject.key, work.subject.key);
   EXPECT_EQ(crash.subject.item, 5u);
   EXPECT_EQ(crash.release, own_release);
-  EXPECT_EQ(decode_crash_file(bytes.substr(0, 380), time).at(0).release, release_id::unknown);
+
+  // Builds before release 0.1.0 have written entries that end before the extension.
+  const auto shorter = bytes.substr(0, offsetof(crash_entry, extension));
+  EXPECT_EQ(decode_crash_file(shorter + shorter + bytes + shorter + shorter, time).size(), 1u);
 }
 
 TEST(CrashFile, SkipsATornEntryAndATimeInTheFuture) {
@@ -317,20 +320,8 @@ TEST(CrashFile, ReadsTheGoldenFileOfTheFirstRelease) {
   EXPECT_EQ(of_request.subject.sender, sender_id_of("", "127.0.0.1:1"));
 }
 
-TEST(CrashFile, ReadsTheGoldenFileWithoutARelease) {
-  const auto crashes = read_golden_crashes("0.1.0-2027-01");
-  ASSERT_EQ(crashes.size(), 1u);
-  const auto& crash = crashes.front();
-  const auto* handler = "Provoke to vase of shop";
-  const auto request = running_work::of_request(handler, "x", sender_id_of("", "127.0.0.1:1"));
-  EXPECT_EQ(crash.node, node_id_of("a"));
-  EXPECT_EQ(crash.handler, handler);
-  EXPECT_EQ(crash.release, release_id::unknown);
-  EXPECT_EQ(crash.subject.key, request.subject.key);
-  EXPECT_EQ(crash.subject.sender, request.subject.sender);
-  EXPECT_EQ(crash.subject.shown_key(), "x");
-  EXPECT_EQ(crash.cause, crash_cause::ARITHMETIC_ERROR);
-  EXPECT_FALSE(crash.is_resumed);
+TEST(CrashFile, SkipsTheShortEntryOfAnEarlierGoldenFile) {
+  EXPECT_TRUE(read_golden_crashes("0.1.0-2027-01").empty());
 }
 
 TEST(SenderId, IsTheUserOrElseTheAddress) {

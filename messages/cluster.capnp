@@ -178,7 +178,7 @@ struct NodeRoom {
   diskLogReserve @3 :UInt64;
   replicas @4 :List(Replica);
   mayHaveClients @5 :Bool;
-  unusedServices @6 :List(UnusedService);  # Null if the node is too old to delete a service.
+  unusedServices @6 :List(UnusedService);
   isUpgraded @7 :Bool;
   mayBeCopy @8 :Bool;
 

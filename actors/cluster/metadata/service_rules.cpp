@@ -27,11 +27,9 @@ std::string obstacle_to_deletion(const peer& node, const std::string& name,
   const auto* report = find_report(context.room, node.id);
   if (report == nullptr || context.absent.contains(node.id))
     return node.name + " is unreachable; start the node, or remove it";
-  if (!report->unused_services)
-    return node.name + " is too old to delete a service; upgrade the node";
 
-  const auto unused = report->unused_services->find(name);
-  if (unused == report->unused_services->end())
+  const auto unused = report->unused_services.find(name);
+  if (unused == report->unused_services.end())
     return node.name + " runs it, or has just started; upgrade to a version without the service";
   if (unused->second.is_awaited)
     return fmt::format(
@@ -81,8 +79,8 @@ std::vector<finding> find_unused_services(const cluster_view& view, const cluste
     std::uint64_t bytes = 0;
     for (const auto& each : view.nodes) {
       const auto* report = find_report(room, each.id);
-      if (report != nullptr && report->unused_services && report->unused_services->contains(name))
-        bytes += report->unused_services->at(name).bytes;
+      if (report != nullptr && report->unused_services.contains(name))
+        bytes += report->unused_services.at(name).bytes;
     }
     found.push_back(findings::service_unused(name, bytes));
   }

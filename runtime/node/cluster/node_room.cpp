@@ -19,9 +19,8 @@ void write_room(const node_room& room, message::NodeRoom::Builder to) {
     entry.setDisk(static_cast<std::uint64_t>(size.disk));
   }
 
-  if (!room.unused_services) return;
-  auto unused = to.initUnusedServices(static_cast<unsigned>(room.unused_services->size()));
-  for (unsigned i = 0; const auto& [name, service] : *room.unused_services) {
+  auto unused = to.initUnusedServices(static_cast<unsigned>(room.unused_services.size()));
+  for (unsigned i = 0; const auto& [name, service] : room.unused_services) {
     auto entry = unused[i++];
     entry.setName(name);
     entry.setBytes(service.bytes);
@@ -51,10 +50,9 @@ node_room read_room(message::NodeRoom::Reader from) {
     room.disk.largest_replica = std::max(room.disk.largest_replica, size_of(each.getData()));
   }
 
-  if (from.hasUnusedServices()) room.unused_services.emplace();
   for (const auto each : from.getUnusedServices())
-    (*room.unused_services)[each.getName()] = {static_cast<std::uint64_t>(size_of(each.getBytes())),
-                                               each.getIsAwaited()};
+    room.unused_services[each.getName()] = {static_cast<std::uint64_t>(size_of(each.getBytes())),
+                                            each.getIsAwaited()};
   return room;
 }
 

@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <string>
 
 #include "messages/cluster.capnp.h"
@@ -60,8 +59,7 @@ struct node_room {
   disk_usage disk = {};
   replica_sizes replicas = {};
   bool may_have_clients = false;  ///< True delays the node's removal; see node_departure.
-  /// By name. nullopt if the node is too old to delete a service.
-  std::optional<std::map<std::string, unused_service>> unused_services = {};
+  std::map<std::string, unused_service> unused_services = {};  ///< By name.
   bool is_upgraded = true;  ///< False if the node runs release 0.1.0.
   /// True if the node has no committed view, or is apart from it (distrusted_addresses.hpp).
   bool may_be_copy = false;

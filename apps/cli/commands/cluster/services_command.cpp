@@ -20,8 +20,6 @@ int run_delete_service(const cluster_config& config, const std::string& name) {
   const auto response =
       call_first_reachable(config, admin_nodes(config), request, 2 * call_timeout(config));
   if (!response) return report_failure(no_response_error(response.error()).text);
-  if ((*response).status == 404)
-    return report_failure("the node is too old to delete a service; upgrade all nodes");
   if ((*response).status != 200) return report_failure(explanation_in(*response));
 
   capnp::MallocMessageBuilder arena;

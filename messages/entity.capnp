@@ -406,7 +406,3 @@ struct RunningEffects {
   partition @0 :UInt32;
   names @1 :List(Data);      # The names of the effects' records.
 }
-
-# Retired in favor of crash.capnp. These two only reserve their ids.
-struct CrashReport { work @0 :List(UInt64); }
-struct ResumeTasks {}

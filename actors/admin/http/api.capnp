@@ -67,11 +67,6 @@ struct ViewDescription {     # The response to GET /api/v1/view, as a Cap'n Prot
   hasMajority @4 :Bool = true;  # The node is linked to a majority of the metadata group. 0.1.0 does not say.
 }
 
-struct UnreachableNode {     # Unused. The frozen schemas still list it.
-  node @0 :Text;
-  error @1 :Text;
-}
-
 struct LossList {            # The output of `losses --json`.
   losses @0 :List(Entry);
   writeConflicts @1 :List(Conflict) $Json.name("write_conflicts");

@@ -17,9 +17,13 @@ import tempfile
 import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-# The messages of the former router of stateless services. No file stores them, and no other type may take their ids.
+# No release sends or stores these types, and no other type may take their ids.
 DELETED_TYPES = {"HealthCheck": "0xe17ade16c625a537", "HealthReply": "0xce496ef6fe1b6ebf",
-                 "Draining": "0x9c221671a839a403", "DrainAck": "0xbb91ae8cde973763"}
+                 "Draining": "0x9c221671a839a403", "DrainAck": "0xbb91ae8cde973763",
+                 "SingletonLocation": "0xccb549ee2ccb6c80", "SingletonRequest": "0xfe7b47020431cb5e",
+                 "SingletonOutcome": "0xa912107b7e592811", "SingletonReply": "0xa938716bf43177cb",
+                 "CrashReport": "0xcd84f991bcd81baa", "ResumeTasks": "0x834fad1a08517ae9",
+                 "UnreachableNode": "0xbbe4a96f1347f411"}
 
 
 def describe(files, root=ROOT):
@@ -45,7 +49,7 @@ def describe_product():
 
 
 def is_deleted(line):
-    return re.match(r"(struct )?(\w+)", line)[2] in DELETED_TYPES
+    return re.match(r"(struct |enum )?(\w+)", line)[2] in DELETED_TYPES
 
 
 class Schemas(unittest.TestCase):

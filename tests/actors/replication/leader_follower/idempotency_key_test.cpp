@@ -1,6 +1,7 @@
 // Unit tests for idempotency keys, which deduplicate requests across sessions, and for record
 // revisions, which detect changes of a record.
 #include "actors/replication/replica/requests/idempotency_rules.hpp"
+#include "runtime/core/bytes.hpp"
 #include "runtime/core/calls/temporary_key.hpp"
 #include "runtime/entity/builtin_requests.hpp"
 #include "tests/actors/replication/leader_follower/execution_fixture.hpp"
@@ -83,6 +84,23 @@ TEST(ClientSessions, SaveTheKeysOfOneMomentInChunksWithTheirLifetimes) {
   loaded.keys().expire(103'500);
   EXPECT_EQ(loaded.size(), 500u);
   EXPECT_EQ(loaded.keys().oldest_age_ms(103'500), 102'000);
+}
+
+TEST(ClientSessions, KeepAKeyForADayIfItsSnapshotHasNoLifetime) {
+  client_sessions table, loaded;
+  record_key(table, 1000);
+  std::string chunk;
+  (void)table.save_keys(table.keys().begin_scan(), 4096, chunk);
+  // The lifetime follows the key's id. Builds before release 0.1.0 have written a 1 there.
+  std::string placeholder;
+  put_u64(placeholder, 1);
+  ASSERT_TRUE(loaded.load(chunk.replace(sizeof(session_id), placeholder.size(), placeholder)));
+
+  constexpr std::int64_t day_ms = 86'400'000;
+  loaded.keys().expire(day_ms - 10'000);
+  EXPECT_TRUE(has_key(loaded, 1000));
+  loaded.keys().expire(day_ms + 10'000);
+  EXPECT_FALSE(has_key(loaded, 1000));
 }
 
 TEST(ClientSessions, ChargeEachKeyUntilItsOwnLifetimeHasPassed) {

@@ -11,7 +11,6 @@
 
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/core/timer.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/findings/notices.hpp"
@@ -208,7 +207,7 @@ class crash_reporter final : public node_actor {
         log_sentence("the handler " + handler + " is no longer parked");
     parked_handlers_ = std::move(parked);
     handlers_gauge_.set(static_cast<double>(parked_handlers_.size()));
-    tasks_gauge_.set(static_cast<double>(node().entity_host->parked_tasks().size()));
+    tasks_gauge_.set(static_cast<double>(parked_tasks(node()).size()));
     node().notices->replace(name(), std::move(notices));
     schedule_expiry();
   }

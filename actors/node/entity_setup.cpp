@@ -324,6 +324,10 @@ app attach_entities(const app& application, const cluster_config& config, node_c
                                  has_several_writers(configured.replication),
                                  configured.acknowledge});
   }
+  auto& parts = node.program.emplace();
+  for (const auto& each : settings.actors) parts.plain_actors.push_back(each.name);
+  for (const auto& each : application.services)
+    for (const auto& task : each.periodic_tasks()) parts.periodic_tasks.push_back(task.label);
   node.entity_host = std::make_shared<entities::entity_host>(std::move(settings));
 
   // Replace the services by those that run their entities on this host.

@@ -1,7 +1,6 @@
 #include "runtime/entity/entity_host.hpp"
 
 #include "runtime/node/context.hpp"
-#include "runtime/node/crashes/parking.hpp"
 
 #include <algorithm>
 
@@ -145,15 +144,6 @@ bool entity_host::leads_any_partition(const hosted_service& owner) const {
 commit_hook entity_host::commit_observer(std::string_view service) const {
   const auto* owner = find_service(service);
   return owner != nullptr && owner->has_entities() ? observe_commit_ : commit_hook{};
-}
-
-std::vector<std::string> entity_host::parked_tasks() const {
-  std::vector<std::string> labels;
-  for (const auto& owner : services_)
-    for (const auto& task : owner.definition.periodic_tasks())
-      if (check_paused(*node_, running_work::without_key(task.label)))
-        labels.emplace_back(task.label);
-  return labels;
 }
 
 }  // namespace understudy::entities

@@ -169,12 +169,9 @@ class entity_host {
   commit_hook commit_observer(std::string_view service) const;
   /// Returns the tracer, or null if tracing is off.
   understudy::tracer* tracer() const { return tracer_.get(); }
-  bool has_app() const { return node_ != nullptr; }  ///< False for make_empty_entity_host().
   /// Returns the node. Only the node's actors may call this function, because the thread of an
   /// effect can outlive the node.
   const node_context& node() const { return *node_; }
-  /// Returns the labels of the periodic tasks that are parked after a crash.
-  std::vector<std::string> parked_tasks() const;
 
  private:
   bool leads_any_partition(const hosted_service& owner) const;

@@ -57,6 +57,12 @@ std::shared_ptr<entities::entity_host> make_empty_entity_host();
 /// Holds a node's request_scheduler, which the first request_queue creates.
 using scheduler_holder = std::shared_ptr<request_scheduler>;
 
+/// The names of those parts of a node's `app` that the runtime reports on.
+struct program_parts {
+  std::vector<std::string> plain_actors;
+  std::vector<const char*> periodic_tasks;  ///< See service::periodic_task::label.
+};
+
 /// The tables in which a node's actors record what they learn about the cluster.
 struct node_observations {
   leader_table leaders;           ///< The leader of each partition, as far as this node knows.
@@ -144,6 +150,7 @@ struct node_context final : node_info {
   std::shared_ptr<understudy::telemetry> telemetry;
   /// The program's entities, effects, plain actors and tracer on this node.
   std::shared_ptr<entities::entity_host> entity_host = make_empty_entity_host();
+  std::optional<program_parts> program;  ///< Empty on a node that runs no `app`.
   /// Shares the event loop among the client requests of all replicas. Only for the event loop.
   std::shared_ptr<scheduler_holder> scheduler = std::make_shared<scheduler_holder>();
 

@@ -14,7 +14,6 @@
 // (handle_root_exit()), or because it was frozen.
 #include "runtime/simulation/sim_node.hpp"
 
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"
@@ -508,8 +507,7 @@ bool crash_actor(node& target, std::string_view name) {
 
   // A name that the program does not have is a mistake in the test.
   if (const auto& context = target.context(); !is_running && context) {
-    const auto& host = *context->entity_host;
-    if (host.has_app() && !host.find_actor(name))
+    if (context->program && std::ranges::count(context->program->plain_actors, name) == 0)
       throw std::invalid_argument{target.name() + " has no plain actor named " + std::string{name}};
   }
 

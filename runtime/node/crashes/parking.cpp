@@ -145,6 +145,14 @@ std::optional<parked_work> check_parked(const node_context& node, const running_
   return check_blocked_peers(node, work, std::move(blocking));
 }
 
+std::vector<std::string> parked_tasks(const node_context& node) {
+  std::vector<std::string> labels;
+  if (!node.program) return labels;
+  for (const auto* label : node.program->periodic_tasks)
+    if (check_paused(node, running_work::without_key(label))) labels.emplace_back(label);
+  return labels;
+}
+
 std::optional<parked_work> check_paused(const node_context& node, const running_work& work) {
   if (!node.crashes->remembers_crashes()) return std::nullopt;
   return check_pauses(node, work, queue_position::waits_alone);

@@ -40,6 +40,9 @@ std::optional<parked_work> check_parked(const node_context& node, const running_
 /// a loss, such as the callback of a running actor.
 std::optional<parked_work> check_paused(const node_context& node, const running_work& work);
 
+/// Returns the labels of the periodic tasks that are parked after a crash.
+std::vector<std::string> parked_tasks(const node_context& node);
+
 /// Returns true if `work` is an item that has crashed two nodes, and must become a dead letter.
 bool has_crashed_twice(const node_context& node, const running_work& work);
 /// Returns true if `node` remembers a crash of `handler` with `key`.

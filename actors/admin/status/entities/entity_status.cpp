@@ -2,6 +2,7 @@
 
 #include "actors/admin/status/entities/entity_reports.hpp"
 #include "runtime/entity/operations/park_rules.hpp"
+#include "runtime/node/crashes/parking.hpp"
 
 #include <algorithm>
 
@@ -146,7 +147,7 @@ void write_service_outboxes(message::NodeStatus::Builder status, const node_cont
 void add_entity_status(const node_context& node, message::NodeStatus::Builder status,
                        bool per_partition) {
   write_service_outboxes(status, node, per_partition);
-  if (const auto parked = node.entity_host->parked_tasks(); !parked.empty()) {
+  if (const auto parked = parked_tasks(node); !parked.empty()) {
     auto names = status.initParkedTasks(static_cast<unsigned>(parked.size()));
     for (unsigned i = 0; i < names.size(); ++i) names.set(i, parked[i]);
   }

@@ -1,6 +1,6 @@
 @0xf2255e080befe33d;
 # The built-in request with which an operator reads and changes the entities and the pending work of
-# one partition. See runtime/entity/operations/inspection.hpp.
+# one partition. See actors/entity/operations/inspection.hpp.
 
 using Cxx = import "/capnp/c++.capnp";
 using Entity = import "/messages/entity.capnp";

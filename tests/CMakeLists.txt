@@ -2,8 +2,8 @@
 include(UnderstudyTest)
 
 understudy_schemas(TARGET test_schemas FILES
-  actors/application/entity/courier.capnp actors/application/entity/flows.capnp actors/application/entity/shop.capnp
-  actors/application/entity/natural.capnp
+  actors/entity/courier.capnp actors/entity/flows.capnp actors/entity/shop.capnp
+  actors/entity/natural.capnp
   actors/application/plain/plain.capnp actors/application/singleton/tickets.capnp actors/application/tracing/loops.capnp
   actors/failover/active_active/balancer/echo.capnp actors/node/versions.capnp actors/replication/leader_follower/test_schema.capnp
   apps/docs/bank.capnp messages/evolution_new.capnp messages/evolution_old.capnp runtime/core/json/json_test.capnp
@@ -22,9 +22,9 @@ understudy_test(patterns_test LABEL sim FOLDERS actors/client actors/failover ac
                 UNIT actors/client actors/health_checker actors/heartbeat actors/replication/leader_follower actors/replication/multi_writer
                 LINK understudy::dns understudy::hooks)
 if(UNDERSTUDY_SANITIZE STREQUAL thread)  # The build leaves out the rest of this file's folder.
-  set(parallel_threads_source actors/application/entity/parallel_test.cpp)
+  set(parallel_threads_source actors/entity/parallel_test.cpp)
 endif()
-understudy_test(node_test LABEL sim FOLDERS actors/admin actors/application actors/cluster actors/node actors/testkit
+understudy_test(node_test LABEL sim FOLDERS actors/admin actors/application actors/cluster actors/entity actors/node actors/testkit
                 UNIT actors/admin/http actors/admin/status actors/node/host SOURCES ${parallel_threads_source}
                 LINK understudy::client understudy::compare orders_schemas)
 target_compile_definitions(node_test PRIVATE DOCS_FOLDER="${PROJECT_SOURCE_DIR}/docs")
@@ -37,7 +37,7 @@ understudy_test(swarm_test LABEL sim FOLDERS swarm OPTIMIZED)
 set_tests_properties(runtime/simulation PROPERTIES LABELS sim)
 set_tests_properties(runtime/live/net/links PROPERTIES LABELS smoke)
 
-understudy_test_cost(80 actors/application/entity actors/cluster actors/node/host actors/replication/leader_follower/simulated
+understudy_test_cost(80 actors/entity actors/cluster actors/node/host actors/replication/leader_follower/simulated
                      apps/lab swarm)
 understudy_test_cost(30 actors/application/singleton actors/cluster/repair actors/replication/leader_leader
                      actors/replication/leaderless apps/kv apps/kv/frontend runtime/storage/log runtime/storage/state)

@@ -1,7 +1,7 @@
 #include "actors/client/call_observer.hpp"
 
-#include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/work/work_spans.hpp"
+#include "actors/entity/entity_host.hpp"
+#include "actors/entity/work/work_spans.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 #include "runtime/node/telemetry/tracer.hpp"
 

@@ -9,10 +9,10 @@
 
 #include "actors/client/call_observer.hpp"
 #include "actors/client/ordered_calls.hpp"
+#include "actors/entity/entity_host.hpp"
+#include "actors/entity/partition_by_scope.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "messages/text.hpp"
-#include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/partition_by_scope.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"

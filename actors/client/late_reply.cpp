@@ -1,7 +1,7 @@
 #include "actors/client/late_reply.hpp"
 
-#include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/work/stored_record.hpp"
+#include "actors/entity/entity_host.hpp"
+#include "actors/entity/work/stored_record.hpp"
 
 namespace understudy {
 

@@ -3,7 +3,7 @@
 ///
 /// The call of a handler with a responder returns a message::LateReply. If the request is still
 /// open, the caller's node watches the record of the reply
-/// (actors/application/entity/watch_hub.hpp). From then on, the call ends as done, cancelled or
+/// (actors/entity/delivery/watch_hub.hpp). From then on, the call ends as done, cancelled or
 /// accepted, unless the reply expires before it is read.
 
 #include "actors/client/gateway.hpp"

@@ -1,5 +1,5 @@
 #pragma once
-/// The interface of a node's watch hub (actors/application/entity/watch_hub.hpp), which repeats
+/// The interface of a node's watch hub (actors/entity/delivery/watch_hub.hpp), which repeats
 /// reads of the committed state of entities. Any thread may post `start_watch` and `resume_watch`
 /// to the hub.
 

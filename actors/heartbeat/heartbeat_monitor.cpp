@@ -14,10 +14,10 @@
 // carries besides the sign of life, such as the sender's free disk space.
 #include "actors/heartbeat/heartbeat_monitor.hpp"
 
+#include "actors/entity/entity_host.hpp"
 #include "actors/heartbeat/clock_skew_monitor.hpp"
 #include "actors/heartbeat/phi_accrual.hpp"
 #include "actors/heartbeat/speed_monitor.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/node_discovered.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"

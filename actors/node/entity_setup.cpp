@@ -2,13 +2,13 @@
 
 #include "actors/node/entity_setup.hpp"
 
-#include "actors/application/entity/relay.hpp"
-#include "actors/application/entity/watch_hub.hpp"
 #include "actors/client/subscription.hpp"
 #include "actors/cluster/partitions/replica_factory.hpp"
+#include "actors/entity/builtin_requests.hpp"
+#include "actors/entity/delivery/relay.hpp"
+#include "actors/entity/delivery/watch_hub.hpp"
+#include "actors/entity/node_environment.hpp"
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
-#include "runtime/entity/builtin_requests.hpp"
-#include "runtime/entity/node_environment.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/service/crdt/merge_plan.hpp"
 #include "runtime/service/execute.hpp"

@@ -1,8 +1,8 @@
 #include "actors/node/validate_partitioning.hpp"
 
+#include "actors/entity/entity_host.hpp"
 #include "actors/node/stored_keys.hpp"
 #include "runtime/core/records/key_hash.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/cluster_identity.hpp"
 #include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/node/settings/node_settings.hpp"

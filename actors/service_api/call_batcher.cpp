@@ -16,9 +16,9 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/client/late_reply.hpp"
+#include "actors/entity/builtin_requests.hpp"
 #include "actors/service_api/responses.hpp"
 #include "runtime/caf/post.hpp"
-#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 

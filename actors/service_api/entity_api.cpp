@@ -6,6 +6,8 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/client/subscription.hpp"
+#include "actors/entity/builtin_requests.hpp"
+#include "actors/entity/entity_host.hpp"
 #include "actors/service_api/responses.hpp"
 #include "messages/text.hpp"
 #include "runtime/caf/post.hpp"
@@ -15,8 +17,6 @@
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/transport/entity_path.hpp"
 #include "runtime/core/transport/tls_credentials.hpp"
-#include "runtime/entity/builtin_requests.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 

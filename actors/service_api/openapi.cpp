@@ -12,7 +12,7 @@
 
 #include <algorithm>
 
-#include "actors/admin/status/entities/operator_api.capnp.h"
+#include "actors/entity/status/operator_api.capnp.h"
 #include "messages/http.capnp.h"
 
 namespace understudy {

@@ -7,11 +7,11 @@
 
 #include "actors/service_api/service_api.hpp"
 
+#include "actors/entity/entity_host.hpp"
 #include "actors/service_api/responses.hpp"
 #include "runtime/core/calls/temporary_key.hpp"
 #include "runtime/core/config/patterns.hpp"
 #include "runtime/core/users/idempotency_key.hpp"
-#include "runtime/entity/entity_host.hpp"
 
 #include <algorithm>
 #include <charconv>

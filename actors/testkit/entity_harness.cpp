@@ -15,10 +15,10 @@
 // failed for good. A node would keep it for an operator, but the harness fails the test.
 #include "actors/testkit/entity_harness.hpp"
 
-#include "runtime/entity/builtin_requests.hpp"
-#include "runtime/entity/dispatcher.hpp"
-#include "runtime/entity/work/effect_queue.hpp"
-#include "runtime/entity/work/stored_work.hpp"
+#include "actors/entity/builtin_requests.hpp"
+#include "actors/entity/dispatcher.hpp"
+#include "actors/entity/work/effect_queue.hpp"
+#include "actors/entity/work/stored_work.hpp"
 #include "runtime/storage/state/ordered_overlay.hpp"
 
 #include <algorithm>

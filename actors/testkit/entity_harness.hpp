@@ -3,10 +3,10 @@
 /// as a node, on records in a map, and plays the part of the relay. Time is a number that the test
 /// advances, and every other receiver is a probe.
 
+#include "actors/entity/table_access.hpp"
 #include "actors/testkit/probe_state.hpp"
 #include "runtime/core/calls/principal.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
-#include "runtime/entity/table_access.hpp"
 
 #include <chrono>
 #include <memory>

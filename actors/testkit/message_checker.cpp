@@ -10,8 +10,8 @@
 // returned and will reply later.
 #include "actors/testkit/message_checker.hpp"
 
-#include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/work/stored_record.hpp"
+#include "actors/entity/entity_host.hpp"
+#include "actors/entity/work/stored_record.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/service/import_records.hpp"
 

@@ -9,6 +9,8 @@
 #include <understudy/config.hpp>
 #include <understudy/simulated_cluster.hpp>
 
+#include "actors/entity/entity_host.hpp"
+#include "actors/entity/work/stored_record.hpp"
 #include "actors/node/program.hpp"
 #include "actors/replication/leader_follower/open_store.hpp"
 #include "actors/replication/replica/partition_files.hpp"
@@ -16,8 +18,6 @@
 #include "actors/testkit/elastic_operator.hpp"
 #include "actors/testkit/failure_checker.hpp"
 #include "actors/testkit/message_checker.hpp"
-#include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/ports/http_transport.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/machine/sim_disk.hpp"

@@ -3,7 +3,7 @@
 #include <understudy/config.hpp>
 #include <understudy/testing.hpp>
 
-#include "runtime/entity/entity_host.hpp"
+#include "actors/entity/entity_host.hpp"
 #include "runtime/node/context.hpp"
 
 #include <fmt/format.h>

@@ -1,7 +1,7 @@
 #include "tests/swarm/journal_reader.hpp"
 
+#include "actors/entity/work/stored_record.hpp"
 #include "messages/text.hpp"
-#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/loss_journal/loss_files.hpp"
 #include "tests/swarm/application.hpp"
 #include "tests/swarm/excuses.hpp"

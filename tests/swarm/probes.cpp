@@ -1,9 +1,9 @@
 #include "tests/swarm/probes.hpp"
 
+#include "actors/entity/dispatcher.hpp"
+#include "actors/entity/entity_host.hpp"
 #include "messages/text.hpp"
 #include "runtime/config_file/shared_settings.hpp"
-#include "runtime/entity/dispatcher.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 #include "tests/swarm/workload.hpp"

@@ -1,9 +1,9 @@
 #include "tests/swarm/workload.hpp"
 
+#include "actors/entity/work/stored_record.hpp"
 #include "messages/text.hpp"
 #include "runtime/core/users/idempotency_key.hpp"
 #include "runtime/core/users/user_table.hpp"
-#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/service/hidden_keys.hpp"
 
 #include <fmt/ranges.h>

@@ -1,13 +1,13 @@
 #include "actors/admin/http/dead_letter_api.hpp"
 
-#include "actors/admin/status/entities/entity_reports.hpp"
 #include "actors/client/gateway.hpp"
+#include "actors/entity/builtin_requests.hpp"
+#include "actors/entity/status/entity_reports.hpp"
+#include "actors/entity/work/outbox.hpp"
 #include "actors/service_api/responses.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/json/json.hpp"
-#include "runtime/entity/builtin_requests.hpp"
-#include "runtime/entity/work/outbox.hpp"
 
 #include <fmt/format.h>
 

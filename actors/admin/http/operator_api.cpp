@@ -12,14 +12,14 @@
 
 #include "actors/admin/http/operator_api.hpp"
 
-#include "actors/admin/status/entities/entity_reports.hpp"
 #include "actors/client/gateway.hpp"
+#include "actors/entity/partition_by_scope.hpp"
+#include "actors/entity/status/entity_reports.hpp"
+#include "actors/entity/work/outbox.hpp"
 #include "actors/service_api/responses.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/core/backoff.hpp"
 #include "runtime/core/json/json.hpp"
-#include "runtime/entity/partition_by_scope.hpp"
-#include "runtime/entity/work/outbox.hpp"
 #include "runtime/node/crashes/parking.hpp"
 
 #include <capnp/dynamic.h>

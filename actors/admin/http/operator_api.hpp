@@ -2,7 +2,7 @@
 /// The paths of the HTTP API that list, inspect and fail entities, park or retry pending work, and
 /// broadcast a message. docs/reference/commands.md lists the paths.
 ///
-/// A handler sends an OperatorRequest (runtime/entity/operations/inspection.hpp) to all partitions
+/// A handler sends an OperatorRequest (actors/entity/operations/inspection.hpp) to all partitions
 /// at once, or to one partition after another until a page is full. The node keeps no state between
 /// pages.
 

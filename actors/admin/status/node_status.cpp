@@ -6,10 +6,10 @@
 
 #include <understudy/version.hpp>
 
-#include "actors/admin/status/entities/entity_status.hpp"
 #include "actors/admin/status/instance_status.hpp"
 #include "actors/admin/status/partition_status.hpp"
 #include "actors/admin/status/resource_status.hpp"
+#include "actors/entity/status/entity_status.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/records/key_set.hpp"
 #include "runtime/live/net/tls/certificate_store.hpp"

@@ -8,10 +8,10 @@
 
 #include <understudy/version.hpp>
 
+#include "actors/entity/entity_host.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/printable.hpp"
 #include "runtime/core/timer.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 #include "runtime/node/telemetry/tracer.hpp"
 #include "runtime/ports/http_transport.hpp"

@@ -1,8 +1,8 @@
 #include "actors/application/calls/actor_request.hpp"
 
 #include "actors/client/gateway.hpp"
+#include "actors/entity/builtin_requests.hpp"
 #include "runtime/caf/post.hpp"
-#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <exception>

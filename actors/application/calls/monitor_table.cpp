@@ -1,6 +1,6 @@
 #include "actors/application/calls/monitor_table.hpp"
 
-#include "runtime/entity/work/stored_record.hpp"
+#include "actors/entity/work/stored_record.hpp"
 
 #include <vector>
 

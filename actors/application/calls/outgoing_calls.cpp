@@ -24,11 +24,11 @@
 #include "actors/application/calls/outgoing_calls.hpp"
 
 #include "actors/client/call_observer.hpp"
+#include "actors/entity/builtin_requests.hpp"
+#include "actors/entity/entity_host.hpp"
 #include "actors/replication/replica/requests/transfer_time.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "runtime/core/calls/actor_options.hpp"
-#include "runtime/entity/builtin_requests.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 

@@ -16,8 +16,8 @@
 
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/plain/job_runner.hpp"
-#include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/work/stored_record.hpp"
+#include "actors/entity/entity_host.hpp"
+#include "actors/entity/work/stored_record.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/execute.hpp"
 

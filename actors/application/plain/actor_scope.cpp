@@ -1,7 +1,7 @@
 #include "actors/application/plain/actor_scope.hpp"
 
 #include "actors/application/plain/job_runner.hpp"
-#include "runtime/entity/work/outbox.hpp"
+#include "actors/entity/work/outbox.hpp"
 #include "runtime/node/crashes/parking.hpp"
 
 #include <algorithm>

@@ -13,11 +13,11 @@
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/client/gateway_client.hpp"
 #include "actors/client/late_reply.hpp"
+#include "actors/entity/builtin_requests.hpp"
 #include "runtime/core/calls/actor_options.hpp"
 #include "runtime/core/calls/coroutine_stack.hpp"
 #include "runtime/core/calls/invocation.hpp"
 #include "runtime/core/users/idempotency_key.hpp"
-#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 

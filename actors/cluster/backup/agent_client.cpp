@@ -13,8 +13,8 @@
 
 #include "actors/cluster/backup/agent_client.hpp"
 
+#include "actors/entity/work/stored_record.hpp"
 #include "runtime/core/transport/message.hpp"
-#include "runtime/entity/work/stored_record.hpp"
 
 #include <algorithm>
 

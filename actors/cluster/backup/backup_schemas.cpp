@@ -1,7 +1,7 @@
 #include "actors/cluster/backup/backup_schemas.hpp"
 
+#include "actors/entity/work/stored_record.hpp"
 #include "messages/text.hpp"
-#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/settings/schema_rules.hpp"
 
 #include <algorithm>

@@ -10,7 +10,7 @@
 /// A backup has its records in no useful order. The plan therefore first learns all messages and
 /// positions, and takes 40 bytes of memory for each message.
 
-#include "runtime/entity/work/inbox.hpp"
+#include "actors/entity/work/inbox.hpp"
 #include "runtime/service/hidden_keys.hpp"
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 #include "actors/cluster/backup/hold.hpp"
 
 #include "actors/cluster/backup/acknowledged_writes.hpp"
-#include "runtime/entity/work/stored_record.hpp"
+#include "actors/entity/work/stored_record.hpp"
 #include "runtime/service/import_records.hpp"
 
 #include <algorithm>

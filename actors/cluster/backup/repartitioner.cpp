@@ -8,11 +8,11 @@
 
 #include "actors/cluster/backup/repartitioner.hpp"
 
+#include "actors/entity/entity_host.hpp"
+#include "actors/entity/operations/procedures.hpp"
+#include "actors/entity/work/outbox.hpp"
+#include "actors/entity/work/stored_work.hpp"
 #include "runtime/core/records/key_hash.hpp"
-#include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/operations/procedures.hpp"
-#include "runtime/entity/work/outbox.hpp"
-#include "runtime/entity/work/stored_work.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
 #include <fmt/format.h>

@@ -4,7 +4,7 @@
 #include "actors/cluster/backup/backup_schemas.hpp"
 #include "actors/cluster/backup/hold.hpp"
 #include "actors/cluster/backup/repartitioner.hpp"
-#include "runtime/entity/work/stored_record.hpp"
+#include "actors/entity/work/stored_record.hpp"
 #include "runtime/service/execute.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"

@@ -3,7 +3,7 @@
 #include "actors/cluster/backup/acknowledged_writes.hpp"
 #include "actors/cluster/backup/backup_schemas.hpp"
 #include "actors/cluster/backup/hold.hpp"
-#include "runtime/entity/work/stored_record.hpp"
+#include "actors/entity/work/stored_record.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"

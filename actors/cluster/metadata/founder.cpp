@@ -1,9 +1,9 @@
 #include "actors/cluster/metadata/founder.hpp"
 
 #include "actors/cluster/metadata/controller.hpp"
+#include "actors/entity/work/held_work.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/shared_settings.hpp"
-#include "runtime/entity/work/held_work.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/node/settings/shared_changes.hpp"

@@ -21,9 +21,9 @@
 #include <understudy/caller.hpp>
 #include <understudy/node_info.hpp>  // IWYU pragma: export
 
+#include "actors/entity/responder.hpp"     // IWYU pragma: export
 #include "runtime/core/calls/outcome.hpp"  // IWYU pragma: export
 #include "runtime/core/time.hpp"           // IWYU pragma: export
-#include "runtime/entity/responder.hpp"    // IWYU pragma: export
 #include "runtime/node/program.hpp"
 
 #include <kj/function.h>

@@ -1,7 +1,7 @@
 #include "actors/replication/replica/change_feed.hpp"
 
+#include "actors/entity/entity_host.hpp"
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/crashes/parking.hpp"
 
 #include <stdexcept>

@@ -6,10 +6,10 @@
 #include "actors/admin/status/admin_actor.hpp"
 #include "actors/cluster/partitions/partition_manager.hpp"
 #include "actors/cluster/partitions/replica_directory.hpp"
-#include "runtime/entity/entity_host.hpp"
+#include "actors/entity/entity_host.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/storage/quarantine.hpp"
-#include "tests/actors/application/entity/courier_cluster.hpp"
+#include "tests/actors/entity/courier_cluster.hpp"
 #include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"
 

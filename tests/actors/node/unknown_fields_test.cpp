@@ -2,9 +2,9 @@
 #include <understudy/plain_actor.hpp>
 #include <understudy/testing.hpp>
 
+#include "actors/entity/entity_host.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/core/transport/capnp_body.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/context.hpp"
 #include "tests/actors/node/versioned_bank.hpp"
 

@@ -2,7 +2,7 @@
 // the program accepts the key `redis`, because process_cluster writes configuration files for kv.
 #include <understudy/app.hpp>
 
-#include "tests/actors/application/entity/courier.hpp"
+#include "tests/actors/entity/courier.hpp"
 #include "tests/support/stub_frontend.hpp"
 
 #include <caf/actor_system.hpp>

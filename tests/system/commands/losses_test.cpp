@@ -2,8 +2,8 @@
 // acknowledged but never replicated must be listed, exported and replayed from the loss journal.
 #include <understudy/record.hpp>
 
+#include "actors/entity/builtin_requests.hpp"
 #include "actors/replication/replica/partition_files.hpp"
-#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/live/net/http/http_client.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/loss_journal/loss_files.hpp"

@@ -2,7 +2,7 @@
 // and the next version of apps/samples/orders, which has one more step. UNDERSTUDY_TEST_SERVICE
 // selects one.
 #include "apps/samples/orders/orders.hpp"
-#include "tests/actors/application/entity/flows.hpp"
+#include "tests/actors/entity/flows.hpp"
 
 #include <condition_variable>
 #include <cstdlib>

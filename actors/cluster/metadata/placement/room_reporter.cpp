@@ -1,7 +1,7 @@
 #include "actors/cluster/metadata/placement/room_reporter.hpp"
 
+#include "actors/entity/entity_host.hpp"
 #include "runtime/core/records/partition.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 

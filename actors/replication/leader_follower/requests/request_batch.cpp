@@ -14,13 +14,13 @@
 //   client that no attempt has run (attempt_history.hpp).
 #include "actors/replication/leader_follower/requests/request_batch.hpp"
 
+#include "actors/entity/work/stored_record.hpp"
 #include "actors/replication/replica/requests/client_messages.hpp"
 #include "actors/replication/replica/requests/idempotency_rules.hpp"
 #include "actors/replication/replica/requests/prefetch.hpp"
 #include "actors/replication/replica/scheduling/disk_admission.hpp"
 #include "actors/replication/replica/scheduling/memory_admission.hpp"
 #include "runtime/core/calls/outcome.hpp"
-#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/service/import_records.hpp"
 
 #include <capnp/any.h>

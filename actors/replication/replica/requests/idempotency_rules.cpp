@@ -1,8 +1,8 @@
 #include "actors/replication/replica/requests/idempotency_rules.hpp"
 
+#include "actors/entity/work/stored_record.hpp"
 #include "actors/replication/replica/requests/idempotency_table.hpp"
 #include "runtime/core/bytes.hpp"
-#include "runtime/entity/work/stored_record.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 

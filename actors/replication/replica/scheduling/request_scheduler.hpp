@@ -25,9 +25,9 @@
 /// Invariant: while requests wait, exactly one task for the next turn is valid, and that task is
 /// addressed to a live actor. When that actor terminates, its request_queue passes the turn on.
 
+#include "actors/entity/speculation.hpp"
 #include "actors/replication/replica/scheduling/fair_queue.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
-#include "runtime/entity/speculation.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 
 #include <map>

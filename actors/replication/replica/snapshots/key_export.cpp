@@ -1,7 +1,7 @@
 #include "actors/replication/replica/snapshots/key_export.hpp"
 
+#include "actors/entity/work/stored_record.hpp"
 #include "runtime/core/bytes.hpp"
-#include "runtime/entity/work/stored_record.hpp"
 
 #include <vector>
 

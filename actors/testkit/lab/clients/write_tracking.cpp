@@ -1,7 +1,7 @@
 #include "actors/testkit/lab/clients/write_tracking.hpp"
 
+#include "actors/entity/builtin_requests.hpp"
 #include "messages/text.hpp"
-#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/service/crdt/merge_plan.hpp"
 
 #include <capnp/message.h>

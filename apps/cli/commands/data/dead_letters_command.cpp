@@ -1,18 +1,18 @@
 // The subcommand `dead-letters`: lists, replays and discards the messages that have failed.
 
+#include "actors/entity/work/outbox.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/command_table.hpp"
 #include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/json/json.hpp"
-#include "runtime/entity/work/outbox.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <map>
 
-#include "actors/admin/status/entities/operator_api.capnp.h"
+#include "actors/entity/status/operator_api.capnp.h"
 
 namespace understudy {
 

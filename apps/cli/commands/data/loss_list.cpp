@@ -1,11 +1,11 @@
 #include "apps/cli/commands/data/loss_list.hpp"
 
+#include "actors/entity/builtin_requests.hpp"
 #include "actors/replication/replica/partition_files.hpp"
 #include "messages/text.hpp"
 #include "runtime/core/config/patterns.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/transport/entity_path.hpp"
-#include "runtime/entity/builtin_requests.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 

@@ -1,8 +1,8 @@
 // Tests how an operator's request reaches all partitions, against a fake gateway.
 #include <understudy/entity.hpp>
 
-#include "runtime/entity/entity_host.hpp"
-#include "runtime/entity/work/stored_record.hpp"
+#include "actors/entity/entity_host.hpp"
+#include "actors/entity/work/stored_record.hpp"
 #include "tests/actors/admin/http/admin_fixture.hpp"
 #include "tests/runtime/live/net/raw_http.hpp"
 

@@ -3,8 +3,8 @@
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/singleton/singleton.hpp"
 #include "actors/client/service_client.hpp"
+#include "actors/entity/entity_host.hpp"
 #include "actors/failover/active_passive/roles.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/supervision/supervisor.hpp"
 
 #include <caf/send.hpp>

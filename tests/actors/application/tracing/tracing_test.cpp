@@ -2,9 +2,9 @@
 // promises.
 #include <understudy/simulated_cluster.hpp>
 
+#include "actors/entity/entity_host.hpp"
 #include "apps/samples/orders/orders.hpp"
 #include "runtime/client/service_directory.hpp"
-#include "runtime/entity/entity_host.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 #include "runtime/node/telemetry/tracer.hpp"
 

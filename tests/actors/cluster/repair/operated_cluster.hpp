@@ -7,7 +7,7 @@
 #include "actors/node/program.hpp"
 #include "actors/testkit/elastic_operator.hpp"
 #include "runtime/core/config/singleton_config.hpp"
-#include "tests/actors/application/entity/courier.hpp"
+#include "tests/actors/entity/courier.hpp"
 #include "tests/support/simulated_console.hpp"
 
 #include <gmock/gmock.h>

@@ -2,7 +2,7 @@
 #include <understudy/embedded.hpp>
 
 #include "runtime/caf/systems.hpp"
-#include "tests/actors/application/entity/flows.hpp"
+#include "tests/actors/entity/flows.hpp"
 #include "tests/support/free_ports.hpp"
 #include "tests/support/scoped_variable.hpp"
 #include "tests/support/soak.hpp"

@@ -5,7 +5,7 @@
 
 #include "messages/text.hpp"
 #include "runtime/core/transport/message.hpp"
-#include "tests/actors/application/entity/flows.hpp"
+#include "tests/actors/entity/flows.hpp"
 #include "tests/runtime/live/net/raw_http.hpp"
 #include "tests/support/free_ports.hpp"
 #include "tests/support/temporary_directory.hpp"

@@ -1,9 +1,9 @@
 // Unit tests for idempotency keys, which deduplicate requests across sessions, and for record
 // revisions, which detect changes of a record.
+#include "actors/entity/builtin_requests.hpp"
 #include "actors/replication/replica/requests/idempotency_rules.hpp"
 #include "runtime/core/bytes.hpp"
 #include "runtime/core/calls/temporary_key.hpp"
-#include "runtime/entity/builtin_requests.hpp"
 #include "tests/actors/replication/leader_follower/execution_fixture.hpp"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 // Tests the resolution of concurrent writes to one record: by a CRDT type in the schema, by the
 // service's merge function, or by returning siblings.
-#include "runtime/entity/work/stored_record.hpp"
+#include "actors/entity/work/stored_record.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 #include "tests/support/record_tags.hpp"

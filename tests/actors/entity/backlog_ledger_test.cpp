@@ -1,0 +1,50 @@
+// Tests how backlogs are counted and divided. tests/swarm/backlog_test.cpp fills real outboxes.
+#include "actors/entity/work/backlog_ledger.hpp"
+#include "actors/entity/work/outbox.hpp"
+
+#include <gtest/gtest.h>
+
+namespace understudy::entities {
+namespace {
+
+TEST(BacklogLedger, CountsASmallRowWithItsOverheadUntilItIsErasedOrReset) {
+  const auto row = serialize<message::StoredMessage>([](auto sent) {
+    set_address(sent.initSender(), {"shop", "order"}, "o-1");
+    sent.setEffectId("id");
+  });
+  const hidden_key first{0, section::effect, "shop/rows/1800000000000-00000001-0"};
+  const hidden_key second{1, section::effect, first.name};
+  backlog_ledger ledger{2};
+  ledger.update(0, first, row);
+  const auto one_row = ledger.bytes();
+  EXPECT_GT(one_row, row.size() + 800);
+
+  ledger.update(0, first, row);
+  ledger.update(1, second, row);
+  const auto held = ledger.usage("shop/rows", owner_name("order", "o-1"));
+  EXPECT_EQ(held.of_destination, 2 * one_row);
+  EXPECT_EQ(held.of_entity, 2 * one_row);
+
+  ledger.update(0, first, std::nullopt);
+  ledger.reset(1);
+  EXPECT_EQ(ledger.bytes(), 0U);
+  EXPECT_EQ(ledger.usage("shop/rows", owner_name("order", "o-1")).of_entity, 0U);
+}
+
+TEST(BacklogRules, RefuseTheHolderWhileTheNextHasRoom) {
+  constexpr std::uint64_t share = 3200;
+  EXPECT_TRUE(has_backlog_room(share, {1049, 1049, 1049, 1049}));
+  EXPECT_FALSE(has_backlog_room(share, {1050, 1050, 1050, 1050}));
+  EXPECT_TRUE(has_backlog_room(share, {1050, 1050, 1050, 0}));
+  EXPECT_FALSE(has_backlog_room(share, {2100, 2100, 2100, 0}));
+  EXPECT_TRUE(has_backlog_room(share, {2100, 2100, 0, 0}));
+  EXPECT_FALSE(has_backlog_room(share, {2800, 2800, 0, 0}));
+  EXPECT_TRUE(has_backlog_room(share, {2800, 0, 0, 0}));
+}
+
+TEST(BacklogRules, LeaveRoomBesideAServiceThatExceedsTheWholeShare) {
+  EXPECT_TRUE(has_backlog_room(3200, {.of_node = 100'000}));
+}
+
+}  // namespace
+}  // namespace understudy::entities

@@ -72,7 +72,7 @@ struct ConflictList {
   # Number of records for which it is not yet decided which writes are lost.
   records @1 :List(Record);    # The records with the most conflicts.
   resolvedVector @2 :Data;
-  # An encoded version vector (see runtime/service/crdt). All lost writes that the vector covers are in the
+  # An encoded version vector (see actors/replication/multi_writer/crdt). All lost writes that the vector covers are in the
   # loss journal.
   resolvedVectorHash @3 :UInt64;      # XXH3 checksum of resolvedVector.
 

@@ -1,7 +1,7 @@
 @0xb3f19c64a07de285;
 # Anti-entropy messages for the multi-writer patterns (leader-leader and leaderless replication).
 # Each replica reports its version vector to its peers, and sends each peer the entries that the
-# peer lacks. runtime/service/crdt encodes the entry batches and the version vectors.
+# peer lacks. actors/replication/multi_writer/crdt encodes the entry batches and the version vectors.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");

@@ -1,5 +1,5 @@
 @0xd8a4a814b3227b0e;
-# The encoding of the schema catalog, whose fields runtime/node/settings/schema_catalog.hpp documents.
+# The encoding of the schema catalog, whose fields actors/cluster/schemas/schema_catalog.hpp documents.
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("understudy::message");

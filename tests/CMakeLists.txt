@@ -7,20 +7,21 @@ understudy_schemas(TARGET test_schemas FILES
   actors/application/plain/plain.capnp actors/application/singleton/tickets.capnp actors/application/tracing/loops.capnp
   actors/failover/active_active/balancer/echo.capnp actors/node/versions.capnp actors/replication/leader_follower/test_schema.capnp
   apps/docs/bank.capnp messages/evolution_new.capnp messages/evolution_old.capnp runtime/core/json/json_test.capnp
-  runtime/service/crdt/merges.capnp runtime/service/crdt/vectors/timeline.capnp runtime/service/ledger.capnp
+  actors/replication/multi_writer/crdt/merges.capnp actors/replication/multi_writer/crdt/vectors/timeline.capnp runtime/service/ledger.capnp
   support/fragile.capnp support/record_counter.capnp support/record_tags.capnp swarm/work.capnp)
 set_target_properties(test_schemas PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
 add_subdirectory(support)
 
 understudy_test(runtime_test LABEL unit
                 FOLDERS messages runtime/config_file runtime/core runtime/node runtime/service runtime/storage runtime/supervision tidy)
-target_compile_definitions(runtime_test PRIVATE VECTORS_FOLDER="${PROJECT_SOURCE_DIR}/tests/data/vectors"
-                           SOURCE_FOLDER="${PROJECT_SOURCE_DIR}")
+target_compile_definitions(runtime_test PRIVATE SOURCE_FOLDER="${PROJECT_SOURCE_DIR}")
 understudy_test(ports_test LABEL unit FOLDERS runtime/dns runtime/live runtime/ports runtime/simulation
                 LINK understudy::dns understudy::ldns)
 understudy_test(patterns_test LABEL sim FOLDERS actors/client actors/failover actors/health_checker actors/heartbeat actors/replication
-                UNIT actors/client actors/health_checker actors/heartbeat actors/replication/leader_follower actors/replication/multi_writer
+                UNIT actors/client actors/health_checker actors/heartbeat actors/replication/leader_follower actors/replication/losses
+                     actors/replication/multi_writer actors/replication/multi_writer/crdt actors/replication/multi_writer/crdt/vectors
                 LINK understudy::dns understudy::hooks)
+target_compile_definitions(patterns_test PRIVATE VECTORS_FOLDER="${PROJECT_SOURCE_DIR}/tests/data/vectors")
 if(UNDERSTUDY_SANITIZE STREQUAL thread)  # The build leaves out the rest of this file's folder.
   set(parallel_threads_source actors/entity/parallel_test.cpp)
 endif()

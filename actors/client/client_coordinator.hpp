@@ -13,9 +13,9 @@
 /// which is the version of the partition's assignment, equals the epoch of the reply.
 
 #include "actors/client/client_channel.hpp"
+#include "actors/replication/multi_writer/crdt/version_vector.hpp"
 #include "actors/replication/replica/replica_id.hpp"
 #include "messages/handlers.hpp"
-#include "runtime/service/crdt/version_vector.hpp"
 
 #include <cstddef>
 #include <functional>

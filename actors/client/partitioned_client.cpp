@@ -13,8 +13,8 @@
 
 #include "actors/client/gateway.hpp"
 #include "actors/client/request_meter.hpp"
+#include "actors/replication/multi_writer/crdt/version_vector.hpp"
 #include "runtime/node/crashes/parking.hpp"
-#include "runtime/service/crdt/version_vector.hpp"
 
 #include <kj/exception.h>
 

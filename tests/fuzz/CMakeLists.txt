@@ -82,10 +82,10 @@ fuzz_target(users
                     runtime/core/config/variables.cpp runtime/core/calls/principal.cpp
             LIBRARIES -lcrypto -lfmt -ltomlplusplus)
 fuzz_target(crdt
-            SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_runtime
-            PRODUCT runtime/service/crdt/cells.cpp runtime/service/crdt/entry.cpp runtime/service/crdt/sibling_store.cpp
-                    runtime/service/crdt/records.cpp runtime/service/crdt/version_vector.cpp
-                    runtime/service/crdt/counters/reset_log.cpp runtime/service/crdt/absent_revisions.cpp
+            SOURCES tests/fuzz/crdt_fuzz.cpp LINK us_actors
+            PRODUCT actors/replication/multi_writer/crdt/cells.cpp actors/replication/multi_writer/crdt/entry.cpp actors/replication/multi_writer/crdt/sibling_store.cpp
+                    actors/replication/multi_writer/crdt/records.cpp actors/replication/multi_writer/crdt/version_vector.cpp
+                    actors/replication/multi_writer/crdt/counters/reset_log.cpp actors/replication/multi_writer/crdt/absent_revisions.cpp
                     runtime/storage/state/memory_state.cpp runtime/storage/state/slot_table.cpp
                     runtime/storage/state/record_heap.cpp runtime/storage/state/slot_tree.cpp
                     runtime/storage/state/keyed_hash.cpp runtime/core/records/key_hash.cpp

@@ -1,7 +1,7 @@
 // Fuzz target for the CRDT data that a peer sends. The first input byte selects whether the rest is
 // an entry batch or a snapshot chunk. After accepting any input, the record store must still
 // produce a snapshot that yields the same record count and version vector.
-#include "runtime/service/crdt/records.hpp"
+#include "actors/replication/multi_writer/crdt/records.hpp"
 
 #include <cstdint>
 #include <cstdlib>

@@ -1,6 +1,6 @@
 // Writes the seed corpus of crdt_fuzz to the directory given as the argument: one entry batch and
 // one snapshot chunk, encoded as a peer sends them.
-#include "runtime/service/crdt/records.hpp"
+#include "actors/replication/multi_writer/crdt/records.hpp"
 #include "tests/fuzz/seed_file.hpp"
 
 #include <string>

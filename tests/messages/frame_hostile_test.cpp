@@ -9,7 +9,7 @@
 #include <random>
 
 #include "messages/cluster.capnp.h"
-#include "tests/runtime/service/crdt/merges.capnp.h"
+#include "tests/actors/replication/multi_writer/crdt/merges.capnp.h"
 
 namespace understudy::test {
 namespace {

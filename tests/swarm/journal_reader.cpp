@@ -1,8 +1,8 @@
 #include "tests/swarm/journal_reader.hpp"
 
 #include "actors/entity/work/stored_record.hpp"
+#include "actors/replication/losses/loss_files.hpp"
 #include "messages/text.hpp"
-#include "runtime/node/loss_journal/loss_files.hpp"
 #include "tests/swarm/application.hpp"
 #include "tests/swarm/excuses.hpp"
 

@@ -1,7 +1,7 @@
 #pragma once
 /// Reads the loss journals of the nodes, as `losses` does, and finds the clients' requests in them.
 
-#include "runtime/node/loss_journal/loss.hpp"
+#include "actors/replication/losses/loss.hpp"
 #include "runtime/ports/disk.hpp"
 #include "runtime/simulation/sim_node.hpp"
 

@@ -12,8 +12,8 @@
 
 #include <understudy/config.hpp>
 
+#include "actors/cluster/schemas/schema_catalog.hpp"
 #include "runtime/node/node_actor.hpp"
-#include "runtime/node/settings/schema_catalog.hpp"
 
 #include <functional>
 #include <memory>

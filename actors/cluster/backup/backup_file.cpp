@@ -1,7 +1,7 @@
 #include "actors/cluster/backup/backup_file.hpp"
 
+#include "actors/cluster/schemas/schema_catalog.hpp"
 #include "messages/text.hpp"
-#include "runtime/node/settings/schema_catalog.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"

@@ -1,8 +1,8 @@
 #include "actors/cluster/backup/backup_schemas.hpp"
 
+#include "actors/cluster/schemas/schema_rules.hpp"
 #include "actors/entity/work/stored_record.hpp"
 #include "messages/text.hpp"
-#include "runtime/node/settings/schema_rules.hpp"
 
 #include <algorithm>
 

@@ -1,5 +1,5 @@
 #pragma once
-/// The schema check across a backup (runtime/node/settings/schema_rules.hpp). A backup carries the
+/// The schema check across a backup (actors/cluster/schemas/schema_rules.hpp). A backup carries the
 /// catalog of its services. A restore compares the program of each node with that catalog, as a
 /// start on the old data directory would, and then makes the new cluster remember the catalog.
 ///

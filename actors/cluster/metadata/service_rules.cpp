@@ -1,9 +1,9 @@
 #include "actors/cluster/metadata/service_rules.hpp"
 
+#include "actors/cluster/schemas/schema_rules.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/printable.hpp"
 #include "runtime/node/findings/notices.hpp"
-#include "runtime/node/settings/schema_rules.hpp"
 
 #include <fmt/format.h>
 

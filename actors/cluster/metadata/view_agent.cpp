@@ -21,6 +21,7 @@
 #include "actors/cluster/metadata/placement/room_reporter.hpp"
 #include "actors/cluster/metadata/recovery_rules.hpp"
 #include "actors/cluster/partitions/partition_manager.hpp"
+#include "actors/cluster/schemas/schema_rules.hpp"
 #include "messages/text.hpp"
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
@@ -31,7 +32,6 @@
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/node/former_member.hpp"
 #include "runtime/node/settings/node_settings.hpp"
-#include "runtime/node/settings/schema_rules.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/supervision/supervisor.hpp"
 

@@ -21,9 +21,9 @@
 
 #include <understudy/config.hpp>
 
+#include "actors/cluster/schemas/schema_catalog.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/node_actor.hpp"
-#include "runtime/node/settings/schema_catalog.hpp"
 
 namespace understudy::metadata {
 

@@ -7,9 +7,9 @@
 #include <understudy/config.hpp>
 #include <understudy/service.hpp>
 
+#include "actors/replication/multi_writer/crdt/merge_plan.hpp"
 #include "actors/replication/replica/replica_limits.hpp"
 #include "runtime/node/node_actor.hpp"
-#include "runtime/service/crdt/merge_plan.hpp"
 #include "runtime/storage/state/state_engine.hpp"
 
 #include <functional>

@@ -1,6 +1,7 @@
 #include "actors/node/host/node_start.hpp"
 
 #include "actors/cluster/metadata/start_rules.hpp"
+#include "actors/cluster/schemas/schema_rules.hpp"
 #include "actors/node/components.hpp"
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/replication/leader_follower/open_store.hpp"
@@ -8,7 +9,6 @@
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
-#include "runtime/node/settings/schema_rules.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
 namespace understudy {

@@ -4,9 +4,9 @@
 
 #include <understudy/app.hpp>
 
+#include "actors/cluster/schemas/schema_catalog.hpp"
 #include "actors/node/host/run_options.hpp"
 #include "runtime/node/settings/received_config.hpp"
-#include "runtime/node/settings/schema_catalog.hpp"
 
 namespace understudy {
 

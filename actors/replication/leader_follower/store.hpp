@@ -19,11 +19,11 @@
 #include "actors/replication/leader_follower/requests/group_clock.hpp"
 #include "actors/replication/leader_follower/requests/rejected_requests.hpp"
 #include "actors/replication/leader_follower/snapshots/snapshot_manager.hpp"
+#include "actors/replication/losses/loss_journal.hpp"
 #include "actors/replication/replica/catch_up_tracker.hpp"
 #include "actors/replication/replica/change_feed.hpp"
 #include "actors/replication/replica/log_backlog.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/node/loss_journal/loss_journal.hpp"
 #include "runtime/storage/log/change_log.hpp"
 #include "runtime/storage/state/state.hpp"
 

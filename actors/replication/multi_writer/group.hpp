@@ -5,6 +5,7 @@
 #include <understudy/commit_hook.hpp>
 #include <understudy/service.hpp>
 
+#include "actors/replication/multi_writer/crdt/merge_plan.hpp"
 #include "actors/replication/replica/replica_limits.hpp"
 #include "actors/replication/replica/reporting.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
@@ -13,7 +14,6 @@
 #include "runtime/core/config/patterns.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
-#include "runtime/service/crdt/merge_plan.hpp"
 #include "runtime/storage/log/change_log.hpp"
 
 #include <cstddef>

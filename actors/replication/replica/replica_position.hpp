@@ -1,9 +1,9 @@
 #pragma once
 /// Describes which log entries a replica has applied, for any replication pattern.
 
+#include "actors/replication/multi_writer/crdt/version_vector.hpp"
 #include "messages/ids.hpp"
 #include "runtime/core/bytes.hpp"
-#include "runtime/service/crdt/version_vector.hpp"
 
 #include <algorithm>
 #include <optional>

@@ -2,10 +2,10 @@
 /// Status fields, metrics and operator messages that the replicas of all replication patterns
 /// share.
 
+#include "actors/replication/losses/loss_journal.hpp"
 #include "actors/replication/replica/requests/idempotency_table.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/core/records/partition.hpp"
-#include "runtime/node/loss_journal/loss_journal.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 #include "runtime/storage/log/change_log.hpp"
 

@@ -1,8 +1,8 @@
 #include "actors/testkit/lab/observations.hpp"
 
+#include "actors/replication/losses/loss_files.hpp"
 #include "actors/replication/replica/partition_files.hpp"
 #include "runtime/core/config/patterns.hpp"
-#include "runtime/node/loss_journal/loss_files.hpp"
 
 #include <capnp/serialize.h>
 

@@ -1,6 +1,6 @@
 #pragma once
 /// Selects how a handler sees a record that several replicas wrote concurrently.
-/// runtime/service/crdt/records.hpp defines which version supersedes which.
+/// actors/replication/multi_writer/crdt/records.hpp defines which version supersedes which.
 
 namespace understudy {
 

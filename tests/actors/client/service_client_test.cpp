@@ -1,8 +1,8 @@
 // Unit tests for `service_client` with a manual clock. The test fakes the local replica and the
 // other nodes. Covers which requests the client resends, to which nodes, and in which session.
 #include "actors/client/service_client.hpp"
+#include "actors/replication/multi_writer/crdt/version_vector.hpp"
 #include "runtime/node/node_actor.hpp"
-#include "runtime/service/crdt/version_vector.hpp"
 #include "tests/support/manual_node.hpp"
 
 #include <caf/send.hpp>

@@ -6,8 +6,8 @@
 #include "actors/cluster/metadata/placement/move_steps.hpp"
 #include "actors/cluster/partitions/partition_manager.hpp"
 #include "actors/node/program.hpp"
+#include "actors/replication/losses/loss_files.hpp"
 #include "actors/replication/multi_writer/moves/move_rules.hpp"
-#include "runtime/node/loss_journal/loss_files.hpp"
 #include "tests/support/manual_controller.hpp"
 #include "tests/support/record_counter.hpp"
 

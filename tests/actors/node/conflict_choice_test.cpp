@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "tests/actors/application/plain/plain.capnp.h"
-#include "tests/runtime/service/crdt/merges.capnp.h"
+#include "tests/actors/replication/multi_writer/crdt/merges.capnp.h"
 #include "tests/support/record_counter.capnp.h"
 
 namespace plain::conflicts {

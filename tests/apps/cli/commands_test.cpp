@@ -2,10 +2,10 @@
 #include <understudy/app.hpp>
 
 #include "actors/node/host/name_waiter.hpp"
+#include "actors/replication/losses/conflict_list.hpp"
+#include "actors/replication/losses/loss_files.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/live/posix/live_disk.hpp"
-#include "runtime/node/loss_journal/conflict_list.hpp"
-#include "runtime/node/loss_journal/loss_files.hpp"
 #include "tests/support/program.hpp"
 
 #include <gmock/gmock.h>

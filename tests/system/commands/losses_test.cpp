@@ -3,10 +3,10 @@
 #include <understudy/record.hpp>
 
 #include "actors/entity/builtin_requests.hpp"
+#include "actors/replication/losses/loss_files.hpp"
 #include "actors/replication/replica/partition_files.hpp"
 #include "runtime/live/net/http/http_client.hpp"
 #include "runtime/live/posix/live_disk.hpp"
-#include "runtime/node/loss_journal/loss_files.hpp"
 #include "tests/support/free_ports.hpp"
 #include "tests/support/program.hpp"
 #include "tests/support/waiting.hpp"

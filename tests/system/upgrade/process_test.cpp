@@ -1,8 +1,8 @@
 // Runs the recipes of docs/operate/upgrades.md and docs/operate/recovery.md, and the other recipes
 // for lost nodes and disks, with real processes.
+#include "actors/cluster/schemas/schema_catalog.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
-#include "runtime/node/settings/schema_catalog.hpp"
 #include "tests/support/process_cluster.hpp"
 #include "tests/support/redis_client.hpp"
 #include "tests/support/scoped_variable.hpp"

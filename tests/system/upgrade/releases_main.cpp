@@ -3,7 +3,7 @@
 // service.
 #include <understudy/app.hpp>
 
-#include "tests/runtime/service/crdt/polls.hpp"
+#include "tests/actors/replication/multi_writer/crdt/polls.hpp"
 
 #include <capnp/dynamic.h>
 

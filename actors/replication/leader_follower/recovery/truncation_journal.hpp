@@ -15,9 +15,9 @@
 #include "actors/replication/leader_follower/recovery/epoch_history.hpp"
 #include "actors/replication/leader_follower/requests/client_sessions.hpp"
 #include "actors/replication/leader_follower/roles.hpp"
+#include "actors/replication/losses/loss.hpp"
 #include "runtime/core/records/partition.hpp"
 #include "runtime/node/context.hpp"
-#include "runtime/node/loss_journal/loss.hpp"
 #include "runtime/storage/log/change_log.hpp"
 
 #include <functional>

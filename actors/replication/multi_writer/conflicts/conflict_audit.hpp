@@ -12,7 +12,7 @@
 /// later write was built on the write before it, and the snapshot has left the last write in place.
 /// A false suspicion is harmless: the lost_write_tracker examines the record and finds no loss.
 
-#include "runtime/service/crdt/records.hpp"
+#include "actors/replication/multi_writer/crdt/records.hpp"
 #include "runtime/storage/state/keyed_hash.hpp"
 
 #include <set>

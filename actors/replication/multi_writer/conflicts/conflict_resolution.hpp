@@ -25,9 +25,9 @@
 /// origin. The decision runs in O(n log n) for n writes, which matters because a hot record can
 /// receive thousands of writes per second.
 
+#include "actors/replication/multi_writer/crdt/cells.hpp"
+#include "actors/replication/multi_writer/crdt/entry.hpp"
 #include "messages/ids.hpp"
-#include "runtime/service/crdt/cells.hpp"
-#include "runtime/service/crdt/entry.hpp"
 
 #include <cstddef>
 #include <string>

@@ -24,11 +24,11 @@
 /// the tracker logs an event. Each replica journals only the writes of its own node, and journaling
 /// is idempotent. The tracker also runs the salvage of a corrupted log (log_salvage.hpp).
 
+#include "actors/replication/losses/conflict_list.hpp"
+#include "actors/replication/losses/loss_journal.hpp"
 #include "actors/replication/multi_writer/conflicts/conflict_audit.hpp"
 #include "actors/replication/multi_writer/conflicts/conflict_history.hpp"
 #include "actors/replication/multi_writer/conflicts/log_salvage.hpp"
-#include "runtime/node/loss_journal/conflict_list.hpp"
-#include "runtime/node/loss_journal/loss_journal.hpp"
 
 #include <map>
 #include <optional>

@@ -1,8 +1,8 @@
 #include "actors/replication/multi_writer/conflicts/write_notes.hpp"
 
-#include "runtime/service/crdt/counters/counter_record.hpp"
-#include "runtime/service/crdt/single_value_record.hpp"
-#include "runtime/service/crdt/varint.hpp"
+#include "actors/replication/multi_writer/crdt/counters/counter_record.hpp"
+#include "actors/replication/multi_writer/crdt/single_value_record.hpp"
+#include "actors/replication/multi_writer/crdt/varint.hpp"
 
 #include <algorithm>
 #include <map>

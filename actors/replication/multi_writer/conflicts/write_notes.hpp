@@ -9,7 +9,7 @@
 /// whose path holds the fact. It thus fits into the checkpoint of release 0.1.0, which ignores it.
 
 #include "actors/replication/multi_writer/conflicts/conflict_resolution.hpp"
-#include "runtime/service/crdt/merge_plan.hpp"
+#include "actors/replication/multi_writer/crdt/merge_plan.hpp"
 
 #include <optional>
 #include <span>

@@ -3,9 +3,9 @@
 /// heartbeats by number. The history turns that number into the base of a delta-encoded version
 /// vector, and into a local time for staleness and lag. Pure: no actor, no clock.
 
+#include "actors/replication/multi_writer/crdt/version_vector.hpp"
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
-#include "runtime/service/crdt/version_vector.hpp"
 
 #include <deque>
 #include <utility>

@@ -11,11 +11,11 @@
 /// flow between any assignment versions, but a peer counts only while both nodes follow the same
 /// version.
 
+#include "actors/replication/multi_writer/crdt/renewal.hpp"
 #include "actors/replication/multi_writer/log_exchange/heartbeat_history.hpp"
 #include "actors/replication/multi_writer/log_exchange/replication_progress.hpp"
 #include "actors/replication/multi_writer/moves/move_rules.hpp"
 #include "actors/replication/multi_writer/storage/store.hpp"
-#include "runtime/service/crdt/renewal.hpp"
 
 #include <map>
 #include <optional>

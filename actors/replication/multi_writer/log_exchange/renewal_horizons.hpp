@@ -1,6 +1,7 @@
 #pragma once
 /// Tracks for each peer which renewals this replica may lack, so that the expiry sweep erases no
-/// record that the peer has renewed (runtime/service/crdt/renewal.hpp). Sends nothing.
+/// record that the peer has renewed (actors/replication/multi_writer/crdt/renewal.hpp). Sends
+/// nothing.
 ///
 /// Each status names the time of its sender's clock. Once this replica has applied the entries of
 /// that status, it has every renewal that the peer made before that time. A peer that is silent can
@@ -11,8 +12,8 @@
 /// new versions of node a through c, and may renew them. Each status therefore passes on the
 /// sender's horizons of its other peers.
 
+#include "actors/replication/multi_writer/crdt/renewal.hpp"
 #include "actors/replication/multi_writer/log_exchange/peer_table.hpp"
-#include "runtime/service/crdt/renewal.hpp"
 
 #include <map>
 #include <optional>

@@ -2,9 +2,9 @@
 /// A snapshot of how far a replica and its peers have replicated. Read quorums and write quorums
 /// are pure functions of this value, so they can run outside the replica's actor.
 
+#include "actors/replication/multi_writer/crdt/version_vector.hpp"
 #include "messages/ids.hpp"
 #include "runtime/ports/clock.hpp"
-#include "runtime/service/crdt/version_vector.hpp"
 
 #include <algorithm>
 #include <optional>

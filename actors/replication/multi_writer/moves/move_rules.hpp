@@ -12,8 +12,8 @@
 /// whose members all count, at least one member has each write that a majority has acknowledged.
 /// The functions below show the failures that would break this invariant.
 
+#include "actors/replication/multi_writer/crdt/version_vector.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
-#include "runtime/service/crdt/version_vector.hpp"
 
 #include <cstddef>
 #include <cstdint>

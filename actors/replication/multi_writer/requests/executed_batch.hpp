@@ -2,10 +2,10 @@
 /// The result of executing one SubmitBatch: the encoded replies, and the durability that must be
 /// reached before the replies are sent.
 
+#include "actors/replication/multi_writer/crdt/version_vector.hpp"
 #include "messages/frame.hpp"
 #include "runtime/core/calls/acknowledgement.hpp"
 #include "runtime/ports/clock.hpp"
-#include "runtime/service/crdt/version_vector.hpp"
 
 #include <vector>
 

@@ -7,13 +7,13 @@
 /// recorded rejection is therefore final. A session id is a random number, and a session has no
 /// state before its first request.
 
+#include "actors/replication/multi_writer/crdt/renewal.hpp"
 #include "actors/replication/multi_writer/requests/executed_batch.hpp"
 #include "actors/replication/multi_writer/storage/store.hpp"
 #include "actors/replication/replica/log_backlog.hpp"
 #include "actors/replication/replica/requests/replies.hpp"
 #include "actors/replication/replica/scheduling/request_slice.hpp"
 #include "runtime/node/telemetry/handler_timer.hpp"
-#include "runtime/service/crdt/renewal.hpp"
 #include "runtime/service/execute.hpp"
 
 #include <functional>

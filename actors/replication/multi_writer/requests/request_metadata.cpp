@@ -3,7 +3,7 @@
 // follow.
 #include "actors/replication/multi_writer/requests/request_metadata.hpp"
 
-#include "runtime/service/crdt/varint.hpp"
+#include "actors/replication/multi_writer/crdt/varint.hpp"
 
 #include <algorithm>
 #include <cstring>

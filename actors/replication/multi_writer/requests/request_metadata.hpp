@@ -5,8 +5,8 @@
 ///
 /// The metadata is stored in the log and sent to peers. Malformed metadata is treated as absent.
 
+#include "actors/replication/multi_writer/crdt/entry.hpp"
 #include "messages/ids.hpp"
-#include "runtime/service/crdt/entry.hpp"
 
 #include <cstdint>
 #include <optional>

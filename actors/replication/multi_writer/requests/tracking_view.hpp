@@ -3,8 +3,8 @@
 /// durable before the reply is sent, and up to which another replica must have the entries to
 /// give the same reply.
 
+#include "actors/replication/multi_writer/crdt/request_view.hpp"
 #include "actors/replication/multi_writer/storage/store.hpp"
-#include "runtime/service/crdt/request_view.hpp"
 
 #include <algorithm>
 #include <vector>

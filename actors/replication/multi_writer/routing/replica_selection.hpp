@@ -2,7 +2,7 @@
 /// Selects the replica that executes a node's requests. Pure: no actor, no I/O.
 ///
 /// Each node selects for itself, and nodes need not agree. Concurrent writes at different replicas
-/// are merged by the conflict rules of runtime/service/crdt.
+/// are merged by the conflict rules of actors/replication/multi_writer/crdt.
 
 #include "messages/ids.hpp"
 

@@ -3,7 +3,7 @@
 /// that the entries change, because cache misses would otherwise dominate the cost of applying
 /// entries. Reuses its buffers between batches.
 
-#include "runtime/service/crdt/records.hpp"
+#include "actors/replication/multi_writer/crdt/records.hpp"
 
 #include <functional>
 #include <span>

@@ -12,7 +12,7 @@
 // it can tell this directory from a later, empty one.
 #include "actors/replication/multi_writer/storage/entry_log.hpp"
 
-#include "runtime/service/crdt/varint.hpp"
+#include "actors/replication/multi_writer/crdt/varint.hpp"
 
 #include <algorithm>
 #include <utility>

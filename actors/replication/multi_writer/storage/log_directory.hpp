@@ -6,8 +6,8 @@
 /// snapshot. Entry batches are stored in their wire format, so they can be sent without encoding.
 /// The index takes 56 bytes per log record.
 
+#include "actors/replication/multi_writer/crdt/version_vector.hpp"
 #include "messages/ids.hpp"
-#include "runtime/service/crdt/version_vector.hpp"
 
 #include <cstdint>
 #include <deque>

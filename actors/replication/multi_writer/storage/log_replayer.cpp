@@ -11,7 +11,7 @@
 // skips that byte.
 #include "actors/replication/multi_writer/storage/log_replayer.hpp"
 
-#include "runtime/service/crdt/varint.hpp"
+#include "actors/replication/multi_writer/crdt/varint.hpp"
 
 #include <algorithm>
 

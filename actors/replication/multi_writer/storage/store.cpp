@@ -9,9 +9,9 @@
 // table `changed_at_` tells a reader how much of the log must be durable before it may reply.
 #include "actors/replication/multi_writer/storage/store.hpp"
 
+#include "actors/replication/losses/conflict_list.hpp"
 #include "actors/replication/multi_writer/storage/log_replayer.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/node/loss_journal/conflict_list.hpp"
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/open_log.hpp"
 #include "runtime/storage/log/recovery.hpp"

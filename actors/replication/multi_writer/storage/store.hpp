@@ -9,12 +9,12 @@
 /// Invariants: replaying the log reproduces the records. The replica draws a random origin at the
 /// first write after opening the store, so a dot is never reused, even if the disk lost entries.
 
+#include "actors/replication/losses/loss_journal.hpp"
+#include "actors/replication/multi_writer/crdt/request_view.hpp"
 #include "actors/replication/multi_writer/requests/executed_requests.hpp"
 #include "actors/replication/multi_writer/storage/batch_decoder.hpp"
 #include "actors/replication/multi_writer/storage/entry_log.hpp"
 #include "actors/replication/replica/change_feed.hpp"
-#include "runtime/node/loss_journal/loss_journal.hpp"
-#include "runtime/service/crdt/request_view.hpp"
 #include "runtime/storage/log/log_files.hpp"
 
 #include <array>

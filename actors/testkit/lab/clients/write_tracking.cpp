@@ -1,8 +1,8 @@
 #include "actors/testkit/lab/clients/write_tracking.hpp"
 
 #include "actors/entity/builtin_requests.hpp"
+#include "actors/replication/multi_writer/crdt/merge_plan.hpp"
 #include "messages/text.hpp"
-#include "runtime/service/crdt/merge_plan.hpp"
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>

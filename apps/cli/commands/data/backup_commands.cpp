@@ -3,6 +3,7 @@
 #include "actors/cluster/backup/hold.hpp"
 #include "actors/cluster/backup/restore_backup.hpp"
 #include "actors/cluster/backup/take_backup.hpp"
+#include "actors/cluster/schemas/schema_rules.hpp"
 #include "actors/service_api/responses.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "apps/cli/command_table.hpp"
@@ -12,7 +13,6 @@
 #include "runtime/core/transport/posix_error.hpp"
 #include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/posix/atomic_file.hpp"
-#include "runtime/node/settings/schema_rules.hpp"
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>

@@ -5,9 +5,9 @@
 
 #include <understudy/app.hpp>
 
+#include "actors/replication/losses/conflict_list.hpp"
+#include "actors/replication/losses/loss_files.hpp"
 #include "runtime/core/transport/message.hpp"
-#include "runtime/node/loss_journal/conflict_list.hpp"
-#include "runtime/node/loss_journal/loss_files.hpp"
 
 #include <map>
 #include <optional>

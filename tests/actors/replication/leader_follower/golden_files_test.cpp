@@ -2,9 +2,9 @@
 // tests fail when a file format changes.
 #include "actors/replication/leader_follower/open_store.hpp"
 #include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
+#include "actors/replication/losses/loss_files.hpp"
 #include "actors/replication/replica/partition_files.hpp"
 #include "runtime/live/posix/live_disk.hpp"
-#include "runtime/node/loss_journal/loss_files.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"

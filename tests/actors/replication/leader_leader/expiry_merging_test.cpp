@@ -1,8 +1,8 @@
 // End-to-end tests of the kv service with leader-leader replication: how values, increments and
 // expiry times merge, how large counters become, and WATCH of an absent key.
+#include "actors/replication/losses/loss_files.hpp"
 #include "apps/kv/commands/commands.hpp"
 #include "messages/text.hpp"
-#include "runtime/node/loss_journal/loss_files.hpp"
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 
 #include "apps/kv/kv.capnp.h"

@@ -1,14 +1,14 @@
 // Tests the loss journal under leader-leader replication. The notation {a} | {b, c} describes a
 // network partition.
 #include "actors/node/program.hpp"
+#include "actors/replication/losses/conflict_list.hpp"
+#include "actors/replication/losses/loss_files.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
-#include "runtime/node/loss_journal/conflict_list.hpp"
-#include "runtime/node/loss_journal/loss_files.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
 
-#include "tests/runtime/service/crdt/merges.capnp.h"
+#include "tests/actors/replication/multi_writer/crdt/merges.capnp.h"
 
 namespace understudy::leader_leader {
 namespace {

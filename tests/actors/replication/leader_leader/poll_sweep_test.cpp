@@ -1,7 +1,7 @@
 // Tests a map of counters in simulated clusters, with both patterns that have several writers.
-#include "runtime/node/loss_journal/loss_files.hpp"
+#include "actors/replication/losses/loss_files.hpp"
 #include "tests/actors/replication/leader_leader/cluster_fixture.hpp"
-#include "tests/runtime/service/crdt/polls.hpp"
+#include "tests/actors/replication/multi_writer/crdt/polls.hpp"
 #include "tests/support/soak.hpp"
 
 namespace understudy::leader_leader {

@@ -10,8 +10,8 @@
 
 #include <understudy/testing.hpp>
 
+#include "actors/replication/losses/loss_files.hpp"
 #include "runtime/core/config/patterns.hpp"
-#include "runtime/node/loss_journal/loss_files.hpp"
 
 #include <algorithm>
 #include <map>

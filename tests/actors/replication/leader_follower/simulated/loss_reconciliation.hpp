@@ -1,7 +1,7 @@
 #pragma once
 /// Reconciles the loss journals with the outcomes that clients received and with the final records.
 
-#include "runtime/node/loss_journal/loss_files.hpp"
+#include "actors/replication/losses/loss_files.hpp"
 #include "tests/actors/replication/leader_follower/simulated/list_history.hpp"
 
 #include <map>

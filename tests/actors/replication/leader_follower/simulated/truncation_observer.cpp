@@ -1,7 +1,7 @@
 #include "tests/actors/replication/leader_follower/simulated/truncation_observer.hpp"
 
 #include "actors/replication/leader_follower/log/entry.hpp"
-#include "runtime/node/loss_journal/loss_files.hpp"
+#include "actors/replication/losses/loss_files.hpp"
 
 #include <vector>
 

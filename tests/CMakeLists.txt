@@ -15,12 +15,12 @@ add_subdirectory(support)
 understudy_test(runtime_test LABEL unit
                 FOLDERS messages runtime/config_file runtime/core runtime/node runtime/service runtime/storage runtime/supervision tidy)
 target_compile_definitions(runtime_test PRIVATE SOURCE_FOLDER="${PROJECT_SOURCE_DIR}")
-understudy_test(ports_test LABEL unit FOLDERS runtime/dns runtime/live runtime/ports runtime/simulation
-                LINK understudy::dns understudy::ldns)
+understudy_test(ports_test LABEL unit FOLDERS runtime/live runtime/ports runtime/simulation)
 understudy_test(patterns_test LABEL sim FOLDERS actors/client actors/failover actors/health_checker actors/heartbeat actors/replication
-                UNIT actors/client actors/health_checker actors/heartbeat actors/replication/leader_follower actors/replication/losses
+                UNIT actors/client actors/failover/active_active/dns actors/failover/active_active/dns/server
+                     actors/health_checker actors/heartbeat actors/replication/leader_follower actors/replication/losses
                      actors/replication/multi_writer actors/replication/multi_writer/crdt actors/replication/multi_writer/crdt/vectors
-                LINK understudy::dns understudy::hooks)
+                LINK understudy::dns understudy::hooks understudy::ldns)
 target_compile_definitions(patterns_test PRIVATE VECTORS_FOLDER="${PROJECT_SOURCE_DIR}/tests/data/vectors")
 if(UNDERSTUDY_SANITIZE STREQUAL thread)  # The build leaves out the rest of this file's folder.
   set(parallel_threads_source actors/entity/parallel_test.cpp)

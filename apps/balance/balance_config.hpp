@@ -4,7 +4,7 @@
 
 #include <understudy/config.hpp>
 
-#include "actors/node/dns/zone_server.hpp"
+#include "actors/failover/active_active/dns/server/zone_server.hpp"
 
 #include <string>
 #include <vector>

@@ -2,7 +2,7 @@
 
 #include <understudy/version.hpp>
 
-#include "actors/node/dns/zone_server.hpp"
+#include "actors/failover/active_active/dns/server/zone_server.hpp"
 #include "actors/node/frontend.hpp"
 #include "apps/balance/balance_config.hpp"
 

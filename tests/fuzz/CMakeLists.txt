@@ -118,7 +118,7 @@ fuzz_target(http
             SCHEMAS messages/http
             LIBRARIES -lcapnp -lkj-http -lkj-async -lkj -lfmt)
 fuzz_target(dns
-            SOURCES tests/fuzz/dns_fuzz.cpp tests/runtime/dns/sample_zone.cpp LINK us_dns understudy::ldns
-            PRODUCT runtime/dns/answer_table.cpp runtime/dns/respond.cpp runtime/dns/rotation.cpp runtime/dns/zone.cpp
+            SOURCES tests/fuzz/dns_fuzz.cpp tests/actors/failover/active_active/dns/sample_zone.cpp LINK us_dns understudy::ldns
+            PRODUCT actors/failover/active_active/dns/answer_table.cpp actors/failover/active_active/dns/respond.cpp actors/failover/active_active/dns/rotation.cpp actors/failover/active_active/dns/zone.cpp
                     runtime/core/config/ip_prefix.cpp
             LIBRARIES -lldns -lfmt)

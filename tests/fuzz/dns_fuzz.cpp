@@ -1,6 +1,6 @@
 // Fuzz target for the DNS responder. For any packet, the responder sends either nothing or a packet
 // that ldns can parse and that respects the transport's size limit.
-#include "tests/runtime/dns/sample_zone.hpp"
+#include "tests/actors/failover/active_active/dns/sample_zone.hpp"
 
 #include <cstdint>
 #include <cstdlib>

@@ -1,6 +1,6 @@
 // Writes the seed corpus of dns_fuzz to the directory given as the argument.
+#include "tests/actors/failover/active_active/dns/sample_zone.hpp"
 #include "tests/fuzz/seed_file.hpp"
-#include "tests/runtime/dns/sample_zone.hpp"
 
 #include <string>
 

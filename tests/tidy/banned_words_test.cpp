@@ -25,6 +25,7 @@ const std::vector<banned>& banned_words() {
     return paths;
   };
   constexpr std::string_view host = "actors/node/host/";
+  constexpr std::string_view dns = "actors/failover/active_active/dns/server/";
   constexpr std::string_view lab = "actors/testkit/lab/";  // Runs simulations side by side.
   static const auto live = with(live_folders, {host});
   static const auto real_time = with(live, {"apps/", "tests/bench/"});
@@ -47,8 +48,11 @@ const std::vector<banned>& banned_words() {
       {" rand(", everything, {}, "use the random port"},
       {"std::rand(", everything, {}, "use the random port"},
       {"random_device", everything, real_time, "use the random port"},
-      {"std::thread", {"messages/", "actors/"}, {host}, "use an actor or the executor port"},
-      {"std::jthread", {"messages/", "actors/"}, {host, lab}, "use an actor or the executor port"},
+      {"std::thread", {"messages/", "actors/"}, {host, dns}, "use an actor or the executor port"},
+      {"std::jthread",
+       {"messages/", "actors/"},
+       {host, dns, lab},
+       "use an actor or the executor port"},
       {"std::async", everything, {"tests/bench/"}, "use an actor or the executor port"},
       {"caf::execution_unit", everything, {"runtime/caf/"}, "use the wrappers in runtime/caf"},
       {"caf::scheduler", everything, {"runtime/caf/"}, "use the wrappers in runtime/caf"},

@@ -123,7 +123,8 @@ TEST(Includes, KeepActorsIndependentOfPortImplementations) {
   expect_includes(
       "actors/",
       [](auto& file, std::string_view include) {
-        return assembles_nodes(file.path) || implementation_of(include).empty();
+        return assembles_nodes(file.path) || is_live(file.path) ||
+               implementation_of(include).empty();
       },
       "actors may include runtime/ports, but no port implementation");
 }

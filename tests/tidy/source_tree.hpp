@@ -30,7 +30,8 @@ bool is_public_header(std::string_view path);
 
 /// The folders that implement the ports for a real machine, with its time, threads and sockets.
 inline const std::vector<std::string_view> live_folders{
-    "runtime/core/transport/", "runtime/client/", "runtime/live/", "runtime/dns/server/"};
+    "runtime/core/transport/", "runtime/client/", "runtime/live/",
+    "actors/failover/active_active/dns/server/"};
 
 /// Returns true if `path` is in one of the live_folders.
 bool is_live(std::string_view path);

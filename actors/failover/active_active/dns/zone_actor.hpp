@@ -16,9 +16,9 @@
 
 #include <understudy/config.hpp>
 
+#include "actors/failover/active_active/dns/answer_table.hpp"
 #include "actors/failover/active_active/dns/health_table.hpp"
 #include "actors/health_checker/health_checker.hpp"
-#include "runtime/dns/answer_table.hpp"
 #include "runtime/node/context.hpp"
 
 #include <caf/actor.hpp>

@@ -1,7 +1,7 @@
 #pragma once
 /// The metrics of a DNS responder.
 
-#include "runtime/dns/respond.hpp"
+#include "actors/failover/active_active/dns/respond.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
 
 #include <map>

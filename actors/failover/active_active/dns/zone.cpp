@@ -1,4 +1,4 @@
-#include "runtime/dns/zone.hpp"
+#include "actors/failover/active_active/dns/zone.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "runtime/dns/server/dns_tcp.hpp"
+#include "actors/failover/active_active/dns/server/dns_tcp.hpp"
 
 #include "runtime/live/net/io_loop.hpp"
 

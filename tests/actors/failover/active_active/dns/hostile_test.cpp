@@ -1,5 +1,5 @@
 // Unit tests for the DNS responder with malformed and randomly mutated queries.
-#include "tests/runtime/dns/sample_zone.hpp"
+#include "tests/actors/failover/active_active/dns/sample_zone.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "tests/runtime/dns/sample_zone.hpp"
+#include "tests/actors/failover/active_active/dns/sample_zone.hpp"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "runtime/dns/rotation.hpp"
+#include "actors/failover/active_active/dns/rotation.hpp"
 
 #include <algorithm>
 #include <numeric>

@@ -1,6 +1,6 @@
 // Unit tests for the authoritative DNS responder: the response to each query type, given a zone and
 // the health of the zone's backends. Also covers EDNS and truncation.
-#include "tests/runtime/dns/sample_zone.hpp"
+#include "tests/actors/failover/active_active/dns/sample_zone.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "runtime/dns/server/dns_counters.hpp"
+#include "actors/failover/active_active/dns/server/dns_counters.hpp"
 
 namespace understudy {
 

@@ -1,6 +1,6 @@
 // Unit tests for `make_rotations()`, which turns backend weights into the record orders of weighted
 // round-robin DNS.
-#include "runtime/dns/rotation.hpp"
+#include "actors/failover/active_active/dns/rotation.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,9 +1,9 @@
 // Connects the zone actor to the live UDP and TCP listeners and to the live prober.
-#include "actors/node/dns/zone_server.hpp"
+#include "actors/failover/active_active/dns/server/zone_server.hpp"
 
+#include "actors/failover/active_active/dns/server/dns_tcp.hpp"
+#include "actors/failover/active_active/dns/server/dns_udp.hpp"
 #include "actors/failover/active_active/dns/zone_actor.hpp"
-#include "runtime/dns/server/dns_tcp.hpp"
-#include "runtime/dns/server/dns_udp.hpp"
 #include "runtime/live/file_modes.hpp"
 #include "runtime/live/net/descriptor_budget.hpp"
 #include "runtime/live/probes/live_prober.hpp"

@@ -3,10 +3,10 @@
 // set lists the backends of a service, and has several orders (rotation.hpp). look_up() only finds
 // a set and picks the next order.
 
-#include "runtime/dns/answer_table.hpp"
+#include "actors/failover/active_active/dns/answer_table.hpp"
 
+#include "actors/failover/active_active/dns/rotation.hpp"
 #include "runtime/core/ensure.hpp"
-#include "runtime/dns/rotation.hpp"
 
 #include <fmt/format.h>
 

@@ -10,7 +10,7 @@
 #include <understudy/config.hpp>
 #include <understudy/error.hpp>
 
-#include "runtime/dns/zone.hpp"
+#include "actors/failover/active_active/dns/zone.hpp"
 #include "runtime/health_checks/health_check.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/ports/prober.hpp"

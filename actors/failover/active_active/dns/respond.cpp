@@ -3,7 +3,7 @@
 // 2. look_up() finds the records and the response code.
 // 3. write_response() encodes them, and leaves records out until the response fits.
 
-#include "runtime/dns/respond.hpp"
+#include "actors/failover/active_active/dns/respond.hpp"
 
 #include "runtime/core/ensure.hpp"
 

@@ -2,8 +2,8 @@
 /// The records of a DNS zone, for one set of healthy backends. A table is immutable, and any number
 /// of threads may read it.
 
-#include "runtime/dns/ldns.hpp"
-#include "runtime/dns/zone.hpp"
+#include "actors/failover/active_active/dns/ldns.hpp"
+#include "actors/failover/active_active/dns/zone.hpp"
 
 #include <atomic>
 #include <map>

@@ -7,10 +7,10 @@
 // ignores a response from another address than the one that it has asked. PKTINFO is the control
 // message in which the kernel names the destination of a query, and takes the source of a response.
 
-#include "runtime/dns/server/dns_udp.hpp"
+#include "actors/failover/active_active/dns/server/dns_udp.hpp"
 
-#include "runtime/dns/rate_limit.hpp"
-#include "runtime/dns/respond.hpp"
+#include "actors/failover/active_active/dns/rate_limit.hpp"
+#include "actors/failover/active_active/dns/respond.hpp"
 
 #include <array>
 #include <cerrno>

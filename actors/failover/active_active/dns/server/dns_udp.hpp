@@ -8,9 +8,9 @@
 
 #include <understudy/config.hpp>
 
-#include "runtime/dns/answer_table.hpp"
-#include "runtime/dns/server/dns_counters.hpp"
-#include "runtime/dns/server/dns_server.hpp"
+#include "actors/failover/active_active/dns/answer_table.hpp"
+#include "actors/failover/active_active/dns/server/dns_counters.hpp"
+#include "actors/failover/active_active/dns/server/dns_server.hpp"
 
 #include <memory>
 

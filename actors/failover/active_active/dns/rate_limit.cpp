@@ -1,4 +1,4 @@
-#include "runtime/dns/rate_limit.hpp"
+#include "actors/failover/active_active/dns/rate_limit.hpp"
 
 #include <xxhash.h>
 

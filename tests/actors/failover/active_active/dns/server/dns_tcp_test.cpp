@@ -1,8 +1,8 @@
 // Tests the DNS-over-TCP server with real sockets. The server must enforce its limits and keep
 // answering queries when clients exceed the limits.
-#include "runtime/dns/server/dns_tcp.hpp"
+#include "actors/failover/active_active/dns/server/dns_tcp.hpp"
 #include "runtime/node/telemetry/metrics.hpp"
-#include "tests/runtime/dns/sample_zone.hpp"
+#include "tests/actors/failover/active_active/dns/sample_zone.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,9 +1,9 @@
 #pragma once
 /// Helpers for DNS tests: a sample zone, query builders, and responses parsed with ldns.
 
-#include "runtime/dns/ldns.hpp"
-#include "runtime/dns/respond.hpp"
-#include "runtime/dns/zone.hpp"
+#include "actors/failover/active_active/dns/ldns.hpp"
+#include "actors/failover/active_active/dns/respond.hpp"
+#include "actors/failover/active_active/dns/zone.hpp"
 
 #include <memory>
 #include <string>

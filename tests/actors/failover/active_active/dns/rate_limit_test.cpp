@@ -1,5 +1,5 @@
 // Unit tests for DNS response rate limiting, which applies one budget to each client network.
-#include "runtime/dns/rate_limit.hpp"
+#include "actors/failover/active_active/dns/rate_limit.hpp"
 
 #include <gtest/gtest.h>
 

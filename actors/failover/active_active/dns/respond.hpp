@@ -10,7 +10,7 @@
 /// - Additional records that do not fit are omitted. If the answer itself does not fit in the
 ///   datagram, the response is empty and marked as truncated, and the client retries over TCP.
 
-#include "runtime/dns/answer_table.hpp"
+#include "actors/failover/active_active/dns/answer_table.hpp"
 
 #include <cstdint>
 #include <span>

@@ -6,7 +6,7 @@ understudy_library(actors LINK understudy::runtime)
 # The assembly of a node, and the subsystems that every node runs beside its services.
 understudy_schemas(TARGET us_node_schemas
                    FILES admin/dashboard/node_report.capnp admin/http/api.capnp admin/status/cluster_status.capnp
-                         entity/status/operator_api.capnp admin/status/otlp.capnp cluster/backup/backup.capnp)
+                         entity/status/operator_api.capnp admin/tracing/otlp.capnp cluster/backup/backup.capnp)
 set_target_properties(us_node_schemas PROPERTIES UNITY_BUILD ON)
 target_link_libraries(us_node_schemas PUBLIC us_schemas)
 understudy_library(node LINK understudy::actors understudy::live us_node_schemas)

@@ -4,7 +4,7 @@ include(UnderstudyTest)
 understudy_schemas(TARGET test_schemas FILES
   actors/entity/courier.capnp actors/entity/flows.capnp actors/entity/shop.capnp
   actors/entity/natural.capnp
-  actors/application/plain/plain.capnp actors/application/singleton/tickets.capnp actors/application/tracing/loops.capnp
+  actors/application/plain/plain.capnp actors/application/singleton/tickets.capnp actors/admin/tracing/loops.capnp
   actors/failover/active_active/balancer/echo.capnp actors/node/versions.capnp actors/replication/leader_follower/test_schema.capnp
   apps/docs/bank.capnp messages/evolution_new.capnp messages/evolution_old.capnp runtime/core/json/json_test.capnp
   actors/replication/multi_writer/crdt/merges.capnp actors/replication/multi_writer/crdt/vectors/timeline.capnp runtime/service/ledger.capnp
@@ -26,7 +26,7 @@ if(UNDERSTUDY_SANITIZE STREQUAL thread)  # The build leaves out the rest of this
   set(parallel_threads_source actors/entity/parallel_test.cpp)
 endif()
 understudy_test(node_test LABEL sim FOLDERS actors/admin actors/application actors/cluster actors/entity actors/node actors/testkit
-                UNIT actors/admin/http actors/admin/status actors/node/host SOURCES ${parallel_threads_source}
+                UNIT actors/admin/http actors/admin/status actors/cluster/settings actors/node/host SOURCES ${parallel_threads_source}
                 LINK understudy::client understudy::compare orders_schemas)
 target_compile_definitions(node_test PRIVATE DOCS_FOLDER="${PROJECT_SOURCE_DIR}/docs")
 understudy_test(apps_test LABEL sim FOLDERS apps UNIT apps/balance apps/cli apps/guard apps/kv/frontend apps/lab

@@ -1,7 +1,7 @@
 #include "tests/support/provocation.hpp"
 
-#include "actors/heartbeat/crash_reporter.hpp"
 #include "messages/text.hpp"
+#include "runtime/node/crashes/crash_reporter.hpp"
 #include "runtime/simulation/incarnation.hpp"
 #include "runtime/simulation/simulate_work.hpp"
 #include "tests/support/outside_call.hpp"

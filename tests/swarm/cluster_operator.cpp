@@ -5,7 +5,7 @@
 #include "actors/cluster/backup/restore_backup.hpp"
 #include "actors/cluster/backup/take_backup.hpp"
 #include "actors/cluster/metadata/founder.hpp"
-#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
 #include "actors/entity/entity_host.hpp"
 #include "messages/text.hpp"
 #include "runtime/config_file/shared_settings.hpp"

@@ -1,7 +1,7 @@
 // The shrunk plans of earlier findings. A seed draws another plan whenever the generator changes,
 // so each plan is written out, and runs with a few seeds for the timing.
 #include "actors/cluster/metadata/founder.hpp"
-#include "actors/node/start_progress.hpp"
+#include "actors/cluster/settings/agent/start_progress.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/settings/start_record.hpp"

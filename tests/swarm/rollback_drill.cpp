@@ -1,6 +1,6 @@
 #include "tests/swarm/rollback_drill.hpp"
 
-#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/node_settings.hpp"

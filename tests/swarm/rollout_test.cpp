@@ -1,6 +1,6 @@
 // Tests `run --apply-settings`, with which the nodes commit the shared settings of a changed file.
+#include "actors/cluster/settings/file_rules.hpp"
 #include "runtime/config_file/shared_settings.hpp"
-#include "runtime/node/settings/file_rules.hpp"
 #include "tests/swarm/cluster_operator.hpp"
 #include "tests/swarm/probes.hpp"
 #include "tests/swarm/rollout_fixture.hpp"

@@ -15,10 +15,10 @@
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/singleton/keys.hpp"
 #include "actors/failover/active_passive/roles.hpp"
-#include "actors/heartbeat/crash_reporter.hpp"
 #include "actors/service_api/openapi.hpp"
 #include "actors/service_api/responses.hpp"
 #include "runtime/core/config/patterns.hpp"
+#include "runtime/node/crashes/crash_reporter.hpp"
 
 #include "actors/admin/http/api.capnp.h"
 #include "messages/status.capnp.h"

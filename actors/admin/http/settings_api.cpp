@@ -1,12 +1,12 @@
 #include "actors/admin/http/settings_api.hpp"
 
 #include "actors/admin/http/nodes_api.hpp"
-#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
+#include "actors/cluster/settings/shared_changes.hpp"
 #include "actors/service_api/responses.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/node/settings/node_settings.hpp"
-#include "runtime/node/settings/shared_changes.hpp"
 
 #include "actors/admin/http/api.capnp.h"
 

@@ -18,7 +18,7 @@
 #include "actors/cluster/metadata/placement/move_watchdog.hpp"
 #include "actors/cluster/metadata/placement/room_rules.hpp"
 #include "actors/cluster/metadata/service_rules.hpp"
-#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
 #include "actors/entity/work/held_work.hpp"
 #include "runtime/config_file/failure_domains.hpp"
 #include "runtime/core/timer.hpp"

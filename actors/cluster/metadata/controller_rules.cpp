@@ -9,8 +9,8 @@
 #include "actors/cluster/metadata/placement/move_steps.hpp"
 #include "actors/cluster/metadata/recovery_rules.hpp"
 #include "actors/cluster/metadata/service_rules.hpp"
-#include "actors/cluster/metadata/settings_rules.hpp"
 #include "actors/cluster/schemas/schema_rules.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 
 #include <algorithm>

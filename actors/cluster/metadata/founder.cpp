@@ -1,12 +1,12 @@
 #include "actors/cluster/metadata/founder.hpp"
 
 #include "actors/cluster/metadata/controller.hpp"
+#include "actors/cluster/settings/shared_changes.hpp"
 #include "actors/entity/work/held_work.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/findings/notices.hpp"
-#include "runtime/node/settings/shared_changes.hpp"
 
 #include <caf/actor_system.hpp>
 

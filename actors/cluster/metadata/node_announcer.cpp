@@ -13,6 +13,7 @@
 #include "actors/cluster/metadata/node_announcer.hpp"
 
 #include "actors/cluster/metadata/configured_view.hpp"
+#include "actors/cluster/settings/shared_changes.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
@@ -22,7 +23,6 @@
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/node/settings/node_settings.hpp"
-#include "runtime/node/settings/shared_changes.hpp"
 #include "runtime/node/telemetry/audit.hpp"
 
 #include <caf/actor_system.hpp>

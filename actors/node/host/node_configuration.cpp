@@ -10,7 +10,7 @@
 
 #include "actors/node/host/node_configuration.hpp"
 
-#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
 #include "actors/node/components.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/frontend.hpp"

@@ -7,12 +7,12 @@
 
 #include <understudy/app.hpp>
 
+#include "actors/cluster/settings/received_config.hpp"
 #include "actors/node/host/node_start.hpp"
 #include "actors/node/host/run_options.hpp"
 #include "runtime/config_file/command_line.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/settings/node_settings.hpp"
-#include "runtime/node/settings/received_config.hpp"
 
 namespace understudy {
 

@@ -1,7 +1,7 @@
 #include "actors/node/host/node_start.hpp"
 
-#include "actors/cluster/metadata/start_rules.hpp"
 #include "actors/cluster/schemas/schema_rules.hpp"
+#include "actors/cluster/settings/start_rules.hpp"
 #include "actors/node/components.hpp"
 #include "actors/node/host/node_configuration.hpp"
 #include "actors/replication/leader_follower/open_store.hpp"

@@ -5,8 +5,8 @@
 #include <understudy/app.hpp>
 
 #include "actors/cluster/schemas/schema_catalog.hpp"
+#include "actors/cluster/settings/received_config.hpp"
 #include "actors/node/host/run_options.hpp"
-#include "runtime/node/settings/received_config.hpp"
 
 namespace understudy {
 

@@ -1,11 +1,11 @@
 #include "apps/cli/commands/discovery.hpp"
 
 #include "actors/admin/http/nodes_api.hpp"
+#include "actors/cluster/settings/received_config.hpp"
 #include "apps/cli/admin_client.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
-#include "runtime/node/settings/received_config.hpp"
 
 #include <capnp/serialize.h>
 

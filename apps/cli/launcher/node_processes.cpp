@@ -1,7 +1,7 @@
 #include "apps/cli/launcher/node_processes.hpp"
 
+#include "actors/cluster/settings/received_config.hpp"
 #include "apps/cli/launcher/launcher.hpp"
-#include "runtime/node/settings/received_config.hpp"
 
 #include <fmt/format.h>
 

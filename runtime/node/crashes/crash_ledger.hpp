@@ -6,7 +6,8 @@
 ///    of the application that a node calls, also a hook or a constructor.
 /// 2. If the handler crashes or hangs, the crash_recorder writes that work to the file `crashes`.
 ///    The busy heartbeats announce it to the other nodes before the process ends.
-/// 3. The crash reporters (actors/heartbeat/crash_reporter.hpp) store and exchange the ledgers, for
+/// 3. The crash reporters (runtime/node/crashes/crash_reporter.hpp) store and exchange the ledgers,
+/// for
 ///    the nodes that have missed the announcement or restart later.
 /// 4. Each node derives pauses from the crashes (pause_rules.hpp), and consults them before it runs
 ///    any handler (parking.hpp).

@@ -3,7 +3,8 @@
 #include "actors/cluster/metadata/configured_view.hpp"
 #include "actors/cluster/metadata/join_rules.hpp"
 #include "actors/cluster/metadata/node_rules.hpp"
-#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/cluster/settings/received_config.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
 #include "messages/text.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/config_file/shared_settings.hpp"
@@ -13,7 +14,6 @@
 #include "runtime/live/net/tls/certificate_authority.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/settings/node_settings.hpp"
-#include "runtime/node/settings/received_config.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

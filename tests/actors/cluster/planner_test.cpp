@@ -2,7 +2,7 @@
 #include "actors/cluster/metadata/node_rules.hpp"
 #include "actors/cluster/metadata/placement/move_steps.hpp"
 #include "actors/cluster/metadata/recovery_rules.hpp"
-#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
 #include "runtime/config_file/failure_domains.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 

@@ -1,7 +1,7 @@
 // Unit tests for the configuration tables of the DNS load balancer `balance`: parsed values, and
 // the line and key in each error message.
+#include "actors/cluster/settings/received_config.hpp"
 #include "apps/balance/balance_config.hpp"
-#include "runtime/node/settings/received_config.hpp"
 
 #include <gtest/gtest.h>
 

@@ -2,9 +2,9 @@
 
 #include <understudy/config_reader.hpp>
 
+#include "actors/cluster/settings/received_config.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/variables.hpp"
-#include "runtime/node/settings/received_config.hpp"
 #include "tests/support/scoped_variable.hpp"
 
 #include <gmock/gmock.h>

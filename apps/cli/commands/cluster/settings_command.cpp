@@ -1,7 +1,7 @@
 #include "apps/cli/commands/cluster/settings_command.hpp"
 
 #include "actors/admin/http/settings_api.hpp"
-#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
 #include "actors/node/entity_setup.hpp"
 #include "actors/node/host/node_configuration.hpp"
 #include "apps/cli/admin_client.hpp"

@@ -1,4 +1,4 @@
-#include "actors/node/start_progress.hpp"
+#include "actors/cluster/settings/agent/start_progress.hpp"
 
 #include "actors/replication/replica/condition.hpp"
 #include "runtime/node/findings/finding_code.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 /// The actor that finishes the record of a node's start, and acts on the node's own file by the
-/// rules of runtime/node/settings/file_rules.hpp.
+/// rules of actors/cluster/settings/file_rules.hpp.
 ///
 /// A start has succeeded once the replicas are open and the actors on each node run. It waits for
 /// no singleton, and for no service that the cluster does not have yet.

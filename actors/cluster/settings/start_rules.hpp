@@ -11,7 +11,7 @@
 /// | last good settings                          | stored | last_good, if they differ and may run |
 /// | none of these                               | stored | file, if it differs and may run       |
 
-#include "runtime/node/settings/received_config.hpp"
+#include "actors/cluster/settings/received_config.hpp"
 
 namespace understudy::metadata {
 

@@ -1,4 +1,4 @@
-#include "runtime/node/settings/file_rules.hpp"
+#include "actors/cluster/settings/file_rules.hpp"
 
 #include "runtime/config_file/setting_table.hpp"
 

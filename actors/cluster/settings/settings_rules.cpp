@@ -1,8 +1,8 @@
-#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
 
 #include "actors/cluster/metadata/node_rules.hpp"
+#include "actors/cluster/settings/received_config.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
-#include "runtime/node/settings/received_config.hpp"
 
 #include <fmt/format.h>
 

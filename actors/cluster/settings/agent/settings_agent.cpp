@@ -10,18 +10,18 @@
 //
 // A change of the settings is written to the audit log. An `action` is the text of such a line.
 
-#include "actors/node/settings_agent.hpp"
+#include "actors/cluster/settings/agent/settings_agent.hpp"
 
 #include "actors/admin/status/admin_actor.hpp"
 #include "actors/admin/status/readiness.hpp"
-#include "actors/cluster/metadata/settings_rules.hpp"
-#include "actors/node/start_progress.hpp"
+#include "actors/cluster/settings/agent/start_progress.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
+#include "actors/cluster/settings/shared_changes.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/node/settings/node_settings.hpp"
-#include "runtime/node/settings/shared_changes.hpp"
 #include "runtime/node/telemetry/audit.hpp"
 
 #include <caf/actor_system.hpp>

@@ -1,6 +1,6 @@
 // Walks all combinations of the facts of a start, and checks each plan against the rules of "After
 // a failed start" in docs/reference/commands.md.
-#include "actors/cluster/metadata/start_rules.hpp"
+#include "actors/cluster/settings/start_rules.hpp"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>

@@ -13,7 +13,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
-#include "tests/actors/application/tracing/loops.capnp.h"
+#include "tests/actors/admin/tracing/loops.capnp.h"
 
 namespace understudy {
 namespace {

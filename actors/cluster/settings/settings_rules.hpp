@@ -6,7 +6,7 @@
 /// at b removes bob. The repeated command names a version that has passed, so bob stays removed.
 
 #include "actors/cluster/metadata/controller_rules.hpp"
-#include "runtime/node/settings/file_rules.hpp"
+#include "actors/cluster/settings/file_rules.hpp"
 
 namespace understudy::metadata {
 

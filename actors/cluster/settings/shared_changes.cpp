@@ -1,4 +1,4 @@
-#include "runtime/node/settings/shared_changes.hpp"
+#include "actors/cluster/settings/shared_changes.hpp"
 
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/records/key_set.hpp"

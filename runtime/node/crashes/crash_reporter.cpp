@@ -7,7 +7,7 @@
 // A handler that *blocks* the event loop for too long makes its node abort. Busy heartbeats
 // (busy_heartbeat.hpp) tell the peers of such a handler beforehand, and the reporter relays that
 // news to nodes that cannot hear them.
-#include "actors/heartbeat/crash_reporter.hpp"
+#include "runtime/node/crashes/crash_reporter.hpp"
 
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/core/timer.hpp"

@@ -4,7 +4,7 @@
 // 3. On that thread, span_batch::send() encodes the spans and posts them to the collector.
 // 4. Back in the actor, on_sent() releases their memory and counts the lost spans.
 
-#include "actors/admin/status/span_exporter.hpp"
+#include "actors/admin/tracing/span_exporter.hpp"
 
 #include <understudy/version.hpp>
 
@@ -20,7 +20,7 @@
 
 #include <deque>
 
-#include "actors/admin/status/otlp.capnp.h"
+#include "actors/admin/tracing/otlp.capnp.h"
 
 namespace understudy {
 

@@ -1,4 +1,4 @@
-#include "runtime/node/settings/file_rules.hpp"
+#include "actors/cluster/settings/file_rules.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -4,7 +4,7 @@
 // node obey the same rules. without_position() rewrites its errors, which would otherwise name a
 // line of a file that does not exist.
 
-#include "runtime/node/settings/received_config.hpp"
+#include "actors/cluster/settings/received_config.hpp"
 
 #include "runtime/config_file/common_tables.hpp"
 #include "runtime/config_file/config_origin.hpp"

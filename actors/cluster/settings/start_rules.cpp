@@ -1,6 +1,6 @@
-#include "actors/cluster/metadata/start_rules.hpp"
+#include "actors/cluster/settings/start_rules.hpp"
 
-#include "actors/cluster/metadata/settings_rules.hpp"
+#include "actors/cluster/settings/settings_rules.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 
 namespace understudy::metadata {

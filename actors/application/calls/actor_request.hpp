@@ -97,8 +97,8 @@ class actor_request final : public detail::running_request {
   time_point start_limit() const { return deadline_ - (deadline_ - arrived_at_) / 10; }
   bool is_open() const { return phase_ <= phase::started; }
   bool is_done() const override { return phase_ == phase::done; }
-  /// Marks the request as possibly executed, and hands over its body, which must not outlive the
-  /// request's end in a responder. finish() calls `on_end`.
+  /// Marks the request as possibly executed, and hands over its body, which a responder must not
+  /// keep in memory. finish() calls `on_end`.
   request_body start(std::function<void()> on_end);
   /// Reports `outcome` to the proxy, unless the request has already ended. A reply gives way to a
   /// failed call that the request's code has not checked. Thread-safe.

@@ -219,11 +219,6 @@ struct actor_host::reply_buffer {
   in_place_builder message{bytes, short_message_words};
 };
 
-static std::size_t memory_of(const actor_request& request, const request_body& body) {
-  const auto local_words = request.frame_bytes() == 0 ? body.first.targetSize().wordCount : 0;
-  return sizeof(actor_request) + request.frame_bytes() + local_words * sizeof(capnp::word);
-}
-
 /// The coroutines of one handler. Keeps the handler's parameters alive, and runs each part under
 /// the limits of the request.
 class actor_host::handler_stack final : public coroutine_stack {
@@ -247,8 +242,10 @@ class actor_host::handler_stack final : public coroutine_stack {
   /// Lists the handler as suspended, and counts its memory, which stays after its caller has left.
   void on_first_suspension() {
     place_ = host_.suspended_handlers_.insert(host_.suspended_handlers_.end(), this);
-    charged_bytes_ =
-        memory_of(*request_, body_) + reply_.message.sizeInWords() * sizeof(capnp::word);
+    const auto frame_bytes = request_->frame_bytes();
+    const auto local_words = frame_bytes == 0 ? body_.first.targetSize().wordCount : 0;
+    charged_bytes_ = sizeof(actor_request) + frame_bytes +
+                     (local_words + reply_.message.sizeInWords()) * sizeof(capnp::word);
     host_.scope_.lifetime().coroutine_bytes += charged_bytes_;
   }
   void run_part(kj::FunctionParam<void()> part) override {
@@ -302,14 +299,13 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     return request->finish(
         call_outcome{outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
                      receiver_.name + " on " + node().name + " has no handler for the request"});
-  // An open request keeps its body in memory, and a suspended handler its results. These may take
-  // half of the memory limit, so that the services keep the other half.
-  const bool stays_open = handler->has_responder || handler->is_coroutine;
-  const bool keeps_any = !suspended_handlers_.empty() || !kept_bodies_.empty();
-  if (stays_open && keeps_any && scope_.lifetime().coroutine_bytes > coroutine_memory_.limit() / 2)
+  // A suspended handler keeps its request and its results in memory. These may take half of the
+  // memory limit, so that the services keep the other half.
+  if (handler->is_coroutine && !suspended_handlers_.empty() &&
+      scope_.lifetime().coroutine_bytes > coroutine_memory_.limit() / 2)
     return request->finish(
         call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
-                     receiver_.name + " on " + node().name + " has too many open requests"});
+                     receiver_.name + " on " + node().name + " has too many suspended handlers"});
   if (request->is_send() && !admit_send(request))
     return request->finish(call_outcome{
         outcome_kind::rejected, message::Reason::OVERLOADED,
@@ -317,6 +313,7 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
 
   // From here on, the request counts as started, and will not be passed to another instance. A
   // request that has crashed nodes is still rejected.
+  const bool stays_open = handler->has_responder || handler->is_coroutine;
   const auto body = request->start(stays_open ? track_open(request) : nullptr);
   // A body that is no struct counts as empty here, and is rejected when the handler reads it.
   const auto fields =
@@ -353,12 +350,6 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     invoke(reply.message);
     return true;
   });
-
-  // The callback that answers may have captured the request's Reader.
-  if (!handler->has_responder || !request->is_open()) return;
-  const auto bytes = memory_of(*request, body);
-  kept_bodies_.emplace(last_open_request_, kept_body{body.second, bytes});
-  scope_.lifetime().coroutine_bytes += bytes;
 }
 
 /// Returns false if `send` must wait in its outbox. See send_isolation.hpp.
@@ -493,8 +484,6 @@ std::function<void()> actor_host::track_open(const std::shared_ptr<actor_request
   return [this, host = address(), number = last_open_request_] {
     post(caf::actor_cast<caf::actor>(host), task{[this, number] {
            open_requests_.erase(number);
-           if (const auto kept = kept_bodies_.extract(number))
-             scope_.lifetime().coroutine_bytes -= kept.mapped().bytes;
            has_answered = true;
            quit_if_drained();
          }});

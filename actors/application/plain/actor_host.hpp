@@ -140,12 +140,6 @@ class actor_host : public node_actor, public answering_actor {
   /// The requests whose handlers have a responder or are coroutines, until they end.
   std::map<std::uint64_t, std::weak_ptr<actor_request>> open_requests_;
   std::uint64_t last_open_request_ = 0;
-  struct kept_body {
-    std::shared_ptr<void> owner;
-    std::size_t bytes = 0;
-  };
-  /// The bodies of the `open_requests_` that have a responder.
-  std::map<std::uint64_t, kept_body> kept_bodies_;
 };
 
 /// Spawns the CAF actor that runs `object`. If `transport` is not null, it replaces the

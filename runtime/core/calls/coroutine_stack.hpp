@@ -33,7 +33,7 @@ class coroutine_promise;
 /// What one object of a plain actor shares with its coroutines.
 struct actor_lifetime {
   std::stop_source end;  ///< Is stopped when the actor ends.
-  /// The memory that the coroutines keep: the results of `co_await`, and the open requests.
+  /// The memory that the coroutines keep: the results of `co_await`, and the handlers' requests.
   std::atomic<std::size_t> coroutine_bytes{0};
   failure_reporter log_unchecked_failure;
   /// Fails the actor with an exception, in a later task. Call only in the actor's code.

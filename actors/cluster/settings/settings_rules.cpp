@@ -220,10 +220,12 @@ status apply_change(cluster_view& view, const shared_settings& stored, const sha
 
 status update_shared(cluster_view& view, message::ClusterCommand::Shared::Reader command,
                      const command_context& context) {
-  // The sender has checked what an operator proposes, and may repeat parts of the stored settings.
+  // The sender may repeat the retired values of the stored settings, but cannot be the first to
+  // bring any.
   const auto settings = read_text(command.getSettings());
-  const shared_change change{upgrade_stored(settings.text), settings.version,
-                             read_text(command.getUsers()), command.getFileHash()};
+  const auto parse = parse_settings(view.settings.text).tables() ? parse_settings : upgrade_stored;
+  const shared_change change{parse(settings.text), settings.version, read_text(command.getUsers()),
+                             command.getFileHash()};
   auto updated = apply_change(view, upgrade_stored(view.settings.text), change,
                               command.getPlacements(), context.slowest_vote);
   if (!updated || change.file_hash == 0) return updated;

@@ -97,7 +97,8 @@ int run_settings_command(const settings_options& options, const cluster_config& 
     print_line("{}{}", each.describe(), each.is_live() || !checked ? "" : "  (needs a restart)");
   if (differences.empty()) print_line("{} does not differ from the cluster's settings", file.file);
   std::fflush(stdout);
-  if (differences.empty()) return exit_ok;
+  // A retired value counts as its replacement here, but not in release 0.1.0, so store the file's.
+  if (differences.empty() && parse_settings(*current).tables()) return exit_ok;
   // The cluster would refuse these settings for lack of the users that a dry run has not added.
   if (options.dry_run && *brings_users) return exit_ok;
   if (const auto saved = (*store).save(next.text()); !saved)

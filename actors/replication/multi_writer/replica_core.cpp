@@ -1,5 +1,4 @@
 // Terms:
-// - To *bootstrap* is to mark a new directory as initialized.
 // - A replica is *merging* while it combines a peer's snapshot with its own records.
 // - A replica is *switching in* while a move turns it from a joining node into a full replica.
 #include "actors/replication/multi_writer/replica_core.hpp"
@@ -121,7 +120,11 @@ void replica_core::handle_status(message::SyncStatus::Reader status, const sende
         {from.node, self_.key()}, {}, [](auto) {}, /*words_hint=*/20);
 
   if (!open_) {
-    rebuild_if_possible(status, from);
+    const bool has_data = status.getInitialized() && is_source(group_.assignment, from.node);
+    if (phase_ == replica_phase::damaged && admit_damaged(has_data) == replica_admission::rebuild) {
+      enter(replica_phase::opening);
+      open(/*quarantine=*/true);
+    }
     return;
   }
   open_->replication.handle_status(status, from);
@@ -211,8 +214,8 @@ void replica_core::on_damaged(const std::string& damage) {
   enter(replica_phase::damaged);
   const auto& node = self_.node().name;
 
-  // The next status of a peer with data starts the repair (rebuild_if_possible()).
-  if (group_.assignment.involved_nodes().size() > 1) {
+  // The next status of a peer with data starts the repair (handle_status()).
+  if (admit_damaged() == replica_admission::await_peers) {
     damage_ = damage;
     log_event(node + ": the change log of " + name_ +
               " is damaged and will be rebuilt once a replica that has the data is reachable: " +
@@ -237,65 +240,50 @@ void replica_core::on_durable() {
   notify();
 }
 
-/// Gives up a damaged log only if another replica has data. If all logs are damaged at once, an
-/// operator must decide.
-void replica_core::rebuild_if_possible(message::SyncStatus::Reader status, const sender& from) {
-  if (phase_ != replica_phase::damaged || !status.getInitialized()) return;
-  if (!is_source(group_.assignment, from.node)) return;
-  enter(replica_phase::opening);
-  open(/*quarantine=*/true);
-}
-
 // -- Starting to serve
 
-/// The cases, by the state of the directory:
-/// - Initialized: serve now.
-/// - New, and a move has made this node a replica: initialize it once the entries of the previous
-///   replicas are here.
-/// - New, and a peer has data: initialize it once this replica has caught up.
-/// - New, and no peer has data: initialize it once all peers have answered, unless the partition is
-///   known to have had data, which would then silently be lost.
-bool replica_core::try_start_serving(const peer_table::summary& peers) {
-  const auto& log = open_->data->log();
-  // Wait for the mark "initialized", and for a snapshot that is only partly installed.
-  if (bootstrapping_ || is_merging() || log.is_installing()) return false;
-  if (role() != replica_role::replica) return false;
-
-  // An initialized directory may serve. In all other cases, the mark must be written first.
-  if (log.is_initialized()) {
-    if (!finds_received_keys(self_.node(), group_.service.name(), group_.partition,
-                             open_->data->records()))
-      return false;
-    enter(replica_phase::serving);
-    log_event(self_.node().name + " is serving requests for " + name_);
-    return true;
-  }
-
-  // A move has made this node a replica. It needs the entries of the previous replicas.
-  if (is_switching_in()) {
-    if (open_->move.has_merged() || (peers.unmerged.empty() && peers.initialized > 0)) initialize();
-    return false;
-  }
-
-  // Decide whether data is missing that the partition once had. There are two exceptions. In a
-  // forced recovery, the operator has accepted that the survivors may have no data. And a directory
-  // that has served before is not new: it was restored from a backup, or a power failure has taken
-  // its entries.
-  //
-  // Entries alone prove nothing. Suppose that node a has the only replica, and loses its disk while
-  // it moves to node b. Node b then sends back the part that it has copied so far.
-  const bool lacks_data =
-      group_.existing && !group_.assignment.is_recovering() && !log.was_initialized();
-
-  // Either take the data from a peer that has some, or start empty once all peers have confirmed
-  // that they have none.
-  const bool may_start_empty = !lacks_data && peers.uncontacted.empty();
-  if (peers.caught_up && (peers.initialized > 0 || may_start_empty)) bootstrap();
-  return false;
+/// A replica without a store tracks no peers, so all have answered only if there is none.
+replica_admission replica_core::admit_damaged(bool has_source) const {
+  const bool is_alone = group_.assignment.involved_nodes().size() == 1;
+  return admit(replica_past::damaged, {}, {.have_data = has_source, .have_answered = is_alone});
 }
 
-/// Initializes a new directory, and tells the operator if the partition is empty or has lost data.
-void replica_core::bootstrap() {
+replica_admission replica_core::admit_opened(const peer_table::summary& peers,
+                                             bool is_recovering) const {
+  const auto& log = open_->data->log();
+  auto past = log.was_initialized() ? replica_past::incomplete : replica_past::none;
+  if (log.is_initialized()) past = replica_past::intact;
+  peer_facts facts{.have_data = peers.initialized > 0,
+                   .have_answered = peers.uncontacted.empty(),
+                   .are_reachable = peers.reachable + 1 >= group_.replicas().size(),
+                   .are_merged = peers.caught_up};
+
+  // After a move, the replica needs the entries of the previous replicas.
+  if (is_switching_in()) {
+    past = replica_past::moved_in;
+    facts.are_merged = open_->move.has_merged() || (peers.unmerged.empty() && facts.have_data);
+  }
+  const bool is_replica = role() == replica_role::replica;
+  return admit(past, {is_replica, group_.existing, is_recovering}, facts);
+}
+
+bool replica_core::try_start_serving(const peer_table::summary& peers) {
+  // Wait for the mark "initialized", and for a snapshot that is only partly installed.
+  if (bootstrapping_ || is_merging() || open_->data->log().is_installing()) return false;
+
+  const auto next = admit_opened(peers, group_.assignment.is_recovering());
+  if (next == replica_admission::initialize || next == replica_admission::start_empty) initialize();
+  if (next != replica_admission::serve) return false;
+  if (!finds_received_keys(self_.node(), group_.service.name(), group_.partition,
+                           open_->data->records()))
+    return false;
+  enter(replica_phase::serving);
+  log_event(self_.node().name + " is serving requests for " + name_);
+  return true;
+}
+
+/// Tells the operator if the partition is empty or has lost data.
+void replica_core::report_new_directory() const {
   const auto& node = self_.node();
   if (open_->data->records().applied().empty()) {
     // A new cluster would log this event for every partition on every node. Only the first replica
@@ -313,11 +301,11 @@ void replica_core::bootstrap() {
               " is new or was lost. Writes that only those disks had are lost, even if "
               "acknowledged; the service continues with the data of the remaining replicas");
   }
-  initialize();
 }
 
 /// Writes the mark "initialized". try_start_serving() succeeds once the mark is durable.
 void replica_core::initialize() {
+  if (!is_switching_in()) report_new_directory();
   bootstrapping_ = true;
   open_->data->log().mark_initialized(self_.node().id, [this] {
     bootstrapping_ = false;
@@ -329,26 +317,13 @@ void replica_core::stop_serving() {
   enter(replica_phase::catching_up);
 }
 
-/// Returns true if the partition has had data, and all its replicas now have new directories.
-bool replica_core::are_all_copies_lost(const peer_table::summary& peers) const {
-  const bool is_new = !open_->data->log().was_initialized();
-  if (!group_.existing || !is_new || role() != replica_role::replica || is_switching_in())
-    return false;
-  // A peer that is out of reach may have got its directory back.
-  const bool reaches_all = peers.reachable + 1 >= group_.replicas().size();
-  return reaches_all && peers.uncontacted.empty() && peers.initialized == 0;
-}
-
 std::string replica_core::bootstrap_reason(const peer_table::summary& peers) const {
-  const auto& log = open_->data->log();
-  // Only a new directory without any initialized peer depends on the other nodes.
-  if (role() != replica_role::replica || is_switching_in()) return {};
-  if (log.is_initialized() || peers.initialized > 0) return {};
-
-  const bool empty = log.last_index().is_none();
-  if (are_all_copies_lost(peers))
+  // A recovery ends the loss only once the replica has started.
+  const auto next = admit_opened(peers, /*is_recovering=*/false);
+  const bool empty = open_->data->log().last_index().is_none();
+  if (next == replica_admission::await_operator)
     return empty ? no_data_text(group_.service.name()) : partial_data_text(group_.service.name());
-  if (peers.uncontacted.empty()) return {};
+  if (next != replica_admission::await_peers || peers.uncontacted.empty()) return {};
   const auto missing = names_of(self_.node(), peers.uncontacted);
   return empty ? waiting_for_nodes_text(missing)
                : waiting_for_nodes_text(missing,
@@ -662,10 +637,12 @@ void replica_core::run_export_step(const export_snapshot& request) {
 
 replica_facts replica_core::collect_facts(const routing_facts& routing) const {
   const bool is_only_copy_damaged =
-      phase_ == replica_phase::damaged && group_.assignment.involved_nodes().size() == 1;
+      phase_ == replica_phase::damaged && admit_damaged() == replica_admission::await_operator;
   // After a forced recovery, the replicas need a moment to start empty.
-  const bool stays_empty = open_ && time_in_phase() >= election_grace(self_.node().timing) &&
-                           are_all_copies_lost(open_->replication.peers().summarize());
+  const bool stays_empty =
+      open_ && time_in_phase() >= election_grace(self_.node().timing) &&
+      admit_opened(open_->replication.peers().summarize(), /*is_recovering=*/false) ==
+          replica_admission::await_operator;
   replica_facts facts{.node = self_.node().id,
                       .phase = is_merging() ? replica_phase::catching_up : phase_,
                       .is_only_copy_lost = is_only_copy_damaged || stays_empty,

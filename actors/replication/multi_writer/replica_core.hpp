@@ -3,11 +3,10 @@
 /// anti-entropy, snapshots, moves, the loss journal and the life cycle. The actors of leader-leader
 /// and leaderless replication each own one core, and decide when it serves and what it executes.
 ///
-/// Life cycle: opening -> catching_up <-> serving -> stopping. A replica with a corrupted log stays
-/// `damaged` until an initialized peer is reachable, then quarantines the log and opens an empty
-/// one. A replica with a new directory serves only after catching up with its peers or, if no peer
-/// has data, after contacting all peers. A disk failure terminates the owning actor. Joining and
-/// retiring replicas stay in the phase `catching_up` (moves/move_participant.hpp).
+/// Life cycle: opening -> catching_up <-> serving -> stopping. admit() decides when a replica may
+/// serve, and when a `damaged` one quarantines its log and opens an empty one. A disk failure
+/// terminates the owning actor. Joining and retiring replicas stay in the phase `catching_up`
+/// (moves/move_participant.hpp).
 ///
 /// Receives SyncStatus, EntryBatches and the messages of snapshot transfers from peers.
 
@@ -19,6 +18,7 @@
 #include "actors/replication/multi_writer/requests/request_executor.hpp"
 #include "actors/replication/multi_writer/snapshots/snapshot_fetcher.hpp"
 #include "actors/replication/multi_writer/snapshots/snapshot_provider.hpp"
+#include "actors/replication/replica/admission.hpp"
 #include "actors/replication/replica/catch_up_tracker.hpp"
 #include "runtime/core/timer.hpp"
 
@@ -128,10 +128,10 @@ class replica_core {
   void on_opened(result<std::unique_ptr<store>> opened);
   void on_damaged(const std::string& damage);
   void on_durable();
-  void rebuild_if_possible(message::SyncStatus::Reader status, const sender& from);
   void enter(replica_phase next);
-  bool are_all_copies_lost(const peer_table::summary& peers) const;
-  void bootstrap();
+  replica_admission admit_damaged(bool has_source = false) const;
+  replica_admission admit_opened(const peer_table::summary& peers, bool is_recovering) const;
+  void report_new_directory() const;
   void initialize();
   void tick();
   void track_disk_stall();

@@ -1,5 +1,6 @@
 // Tests the rules of a replica with an empty data directory, by examples and by a random model.
 #include "actors/replication/leader_follower/membership/bootstrap_poll.hpp"
+#include "actors/replication/replica/admission.hpp"
 #include "runtime/simulation/random_stream.hpp"
 #include "tests/support/soak.hpp"
 
@@ -39,6 +40,38 @@ TEST(Bootstrap, NeedsReplyFromEveryMember) {
   EXPECT_EQ(decide(first, {{b, fresh}, {d, fresh}}), action::wait);
   EXPECT_EQ(decide(first, {{b, fresh}, {c, fresh}}), action::create);
   EXPECT_EQ(decide({.replicas = {a}}, {}), action::create);
+}
+
+/// Compares the poll of node a with admit(). A null state stands for a silent peer.
+void expect_creation_as_by_admit(const assignment& assigned, const recovery_state* of_b,
+                                 const recovery_state* of_c) {
+  replies peers;
+  if (of_b != nullptr) peers[b] = *of_b;
+  if (of_c != nullptr) peers[c] = *of_c;
+  const auto has = [&](const recovery_state& state) { return of_b == &state || of_c == &state; };
+  // A peer that has lost its data proves that the group has existed.
+  const assignment_facts group{.has_existed = assigned.is_bootstrapped || has(lost),
+                               .is_recovering = assigned.is_recovering()};
+  const peer_facts facts{.have_data = has(lists_former_disk),
+                         .have_answered = peers.size() == 2,
+                         .are_reachable = true,
+                         .are_merged = true};
+  const bool starts_empty =
+      admit(replica_past::none, group, facts) == replica_admission::start_empty;
+  EXPECT_EQ(decide(assigned, peers) == action::create, starts_empty && assigned.recoveries == 0);
+}
+
+// The recovery of a Raft group names one directory instead (frozen.hpp).
+TEST(Bootstrap, CreatesAGroupAsSeveralWritersDoExceptInARecovery) {
+  const std::vector<const recovery_state*> states{nullptr, &fresh, &lost, &lists_former_disk};
+  auto assigned = first;
+  for (const unsigned bits : {0u, 1u, 2u, 3u}) {
+    SCOPED_TRACE(bits);
+    assigned.is_bootstrapped = bits >= 2;
+    assigned.recoveries = bits % 2;
+    for (const auto* of_b : states)
+      for (const auto* of_c : states) expect_creation_as_by_admit(assigned, of_b, of_c);
+  }
 }
 
 TEST(Bootstrap, InitialMemberWithSameDiskJoins) {

@@ -148,7 +148,7 @@ void replica_core::open(bool quarantine) {
   self_.run_on_lane(
       lane::log,
       [quarantine, ports = self_.node().ports, node = self_.node().name,
-       replica_group = group_]() -> result<std::unique_ptr<store>> {
+       replica_group = group_]() -> result<opened_files> {
         const auto directory = parent_of(replica_group.directory);
         // A crash may have interrupted an earlier quarantine.
         if (auto finished = finish_quarantine(*ports.disk, directory); !finished)
@@ -161,12 +161,21 @@ void replica_core::open(bool quarantine) {
                                                 "replicas; the old files are kept in " +
                                                 files->pattern());
         }
-        return store::open(ports, node, replica_group);
+        auto data = store::open(ports, node, replica_group);
+        if (!data) return data.error();
+        if (replica_group.existing || (*data)->log().was_initialized())
+          return opened_files{std::move(*data), replica_group.existing};
+
+        // The log looks like that of a new group. But a repair needs a peer with data, so files
+        // that were set aside prove that the group has served.
+        const auto set_aside = list_quarantines(*ports.disk, directory);
+        if (!set_aside) return set_aside.error();
+        return opened_files{std::move(*data), !(*set_aside).empty()};
       },
       [this](auto opened) { on_opened(std::move(opened)); });
 }
 
-void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
+void replica_core::on_opened(result<opened_files> opened) {
   // stop() leaves it to this function to end an actor whose store was still opening.
   if (phase_ == replica_phase::stopping) {
     self_.quit();
@@ -186,7 +195,8 @@ void replica_core::on_opened(result<std::unique_ptr<store>> opened) {
   }
 
   // Connect the store to this actor, and pass on the conflicts that the replay has found.
-  open_ = std::make_unique<components>(*this, std::move(*opened));
+  open_ = std::make_unique<components>(*this, std::move((*opened).data));
+  has_existed_ = (*opened).has_existed;
   open_->data->requests().keys().charge_to(memory_account_of(&self_.node()));
   open_->data->attach(
       self_.handle(),
@@ -264,7 +274,7 @@ replica_admission replica_core::admit_opened(const peer_table::summary& peers,
     facts.are_merged = open_->move.has_merged() || (peers.unmerged.empty() && facts.have_data);
   }
   const bool is_replica = role() == replica_role::replica;
-  return admit(past, {is_replica, group_.existing, is_recovering}, facts);
+  return admit(past, {is_replica, has_existed_, is_recovering}, facts);
 }
 
 bool replica_core::try_start_serving(const peer_table::summary& peers) {

@@ -105,6 +105,11 @@ class replica_core {
   void record_activity();
 
  private:
+  struct opened_files {
+    std::unique_ptr<store> data;
+    bool has_existed = false;
+  };
+
   /// The components that exist once the store is open.
   struct components {
     components(replica_core& core, std::unique_ptr<store> opened);
@@ -125,7 +130,7 @@ class replica_core {
 
   void handle_status(message::SyncStatus::Reader status, const sender& from);
   void open(bool quarantine);
-  void on_opened(result<std::unique_ptr<store>> opened);
+  void on_opened(result<opened_files> opened);
   void on_damaged(const std::string& damage);
   void on_durable();
   void enter(replica_phase next);
@@ -166,6 +171,7 @@ class replica_core {
   timer tick_timer_;
   bool quiescent_ = false;  ///< True if that timer uses the quiescent interval.
   timer flush_timer_;
+  bool has_existed_ = false;    ///< See assignment_facts.
   bool bootstrapping_ = false;  ///< True while the mark "initialized" is being written.
   bool snapshotting_ = false;   ///< True while a timer paces the chunks of a local snapshot.
   bool disk_full_ = false;      ///< The state of the disk in the last event.

@@ -292,6 +292,31 @@ TEST(Recover, NeedsTheOperatorIfOneReplicaIsEmptyAndTheOtherDamaged) {
   EXPECT_EQ(run.await_healthy(), "");
 }
 
+// Node e has founded the cluster, so only the files that it has set aside show the partition's
+// past.
+TEST(Recover, IsNeededIfTheSourceOfARepairLosesItsDisk) {
+  auto options = options_for(replication_pattern::leaderless, 5, 5);
+  options.replicas = 2;
+  operated_cluster run{options};
+  run.crash({"e"});
+  auto& disk = run.node("e").disk();
+  const std::string log = "courier/replicas/partitions/3/log";
+  ASSERT_THAT(disk.list(log), Not(testing::IsEmpty()));
+  ASSERT_TRUE(disk.corrupt_byte(log + "/" + disk.list(log).front(), 300));
+  run.node("e").start();
+  ASSERT_TRUE(run.world.run_until([&] { return disk.is_directory(log + ".damaged"); }, 10s));
+  run.node("d").restart_empty();
+  run.world.run_for(20s);
+  EXPECT_EQ(run.console.verdict().code, finding_code::only_copy_lost) << run.console.status();
+
+  run.node("e").restart();
+  run.world.run_for(20s);
+  EXPECT_EQ(run.console.verdict().code, finding_code::only_copy_lost) << run.console.status();
+  EXPECT_THAT(run.console.recover({}), HasSubstr("courier/3"));
+  EXPECT_EQ(run.await([&] { return run.row(3).is_bootstrapped ? "" : "no replica has started"; }),
+            "");
+}
+
 // Node d has last heard that e is empty too.
 TEST(Recover, LeavesAPartitionWhoseDataHasReturnedBehindACutLink) {
   auto options = options_for(replication_pattern::leaderless, 5, 5);

@@ -379,6 +379,11 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
             {holder, kind_of_lasting_key(ran.reply, holder), is_delete, stores_partition(group_)}))
       return reject(reply, std::move(*refused));
   }
+  if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes()))
+    return reject(
+        reply,
+        {message::Reason::OVERLOADED,
+         "the node is overloaded: its disk cannot store further writes in time; retry later"});
   try {
     if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
   } catch (...) {  // The request is malformed in a part that the handler did not read.
@@ -430,16 +435,12 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
                      "the records in the hash slot of this key exceed the limit of " +
                          std::to_string(slot_bytes_max) + " bytes; use other keys, or delete some"};
 
-  // The local disk must have the space and the time for the write.
+  // The local disk must have the space for the write.
   if (store_.log().is_full()) {
     const bool fits_reserve = store_.has_room(4 * bytes + 2 * entry_overhead_bytes);
     if (!fits_reserve || !view.counts_as_delete())
       return disk_full_rejection("this node's disk", /*deletes_work=*/fits_reserve);
   }
-  if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes()))
-    return rejection{
-        message::Reason::OVERLOADED,
-        "the node is overloaded: its disk cannot store further writes in time; retry later"};
 
   // Enough peers must be able to store the write too. The replication pattern has decided that.
   if (!batch.options.reject_writes) return std::nullopt;

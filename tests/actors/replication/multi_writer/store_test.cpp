@@ -1,14 +1,19 @@
 // Tests a replica's store on a simulated disk. The test decides when disk work items run.
 #include "actors/replication/multi_writer/log_exchange/peer_table.hpp"
+#include "actors/replication/multi_writer/requests/request_executor.hpp"
 #include "actors/replication/multi_writer/storage/log_compactor.hpp"
 #include "actors/replication/multi_writer/storage/store.hpp"
 #include "messages/text.hpp"
+#include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
+#include "tests/support/record_counter.hpp"
 
 #include <gtest/gtest.h>
 
 #include <random>
+
+#include "tests/support/record_counter.capnp.h"
 
 namespace understudy::multi_writer {
 namespace {
@@ -298,6 +303,46 @@ TEST(PeerTable, ForgetsTheVectorWhenADeltaHasAnUnknownBase) {
   EXPECT_TRUE(vector_known_after(2, 1, 0));
   EXPECT_FALSE(vector_known_after(2, 11, 10));
   EXPECT_TRUE(vector_known_after(2, 12, 0));
+}
+
+// A backlog drains by itself, so it must not hide a cause that needs an operator.
+TEST(Store, BlamesItsBacklogOnlyIfNothingElseStopsAWrite) {
+  node a{"a"};
+  const auto time = std::make_shared<test::log_clock>();
+  node_context context;
+  context.ports.clock = time;
+  const group counters{.service = record_counter_service(),
+                       .assignment = {.replicas = {node_id_of("b")}},
+                       .directory = {}};
+  log_backlog backlog{context};
+  request_executor executor{context, counters, *a.data, backlog, [] { return true; }};
+
+  std::uint64_t sequence = 0;
+  execute_options options{.required = {.level = acknowledgement::quorum}};
+  const auto reason_of_write = [&] {
+    const auto batch = make_frame<message::SubmitBatch>({}, [&](message::SubmitBatch::Builder to) {
+      to.setSession(1);
+      auto request = to.initRequests(1)[0];
+      request.setSequence(++sequence);
+      request.setType(capnp::typeId<counter::Add>());
+      auto add = request.getBody().initAs<counter::Add>();
+      add.setName("x");
+      add.setAmount(1);
+    });
+    opened_frame submitted{batch};
+    whole_batch slice{submitted.body<message::SubmitBatch>(), {node_id_of("a"), {5}, {}}};
+    const auto executed = executor.execute(slice, options, {});
+    opened_frame answer{executed.replies.at(0)};
+    return answer.body<message::ReplyBatch>().getReplies()[0].getReason();
+  };
+
+  backlog.add({1}, 2u << 20);
+  time->advance(1h);
+  EXPECT_EQ(reason_of_write(), message::Reason::OVERLOADED);
+  context.disk_space->on_peer_report(node_id_of("b"), -(std::int64_t{1} << 40));
+  EXPECT_EQ(reason_of_write(), message::Reason::DISK_FULL);
+  options.reject_writes = rejection{message::Reason::UNREACHABLE, "too few replicas"};
+  EXPECT_EQ(reason_of_write(), message::Reason::UNREACHABLE);
 }
 
 }  // namespace

@@ -348,6 +348,8 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   });
   batch.result.read_index = std::max(batch.result.read_index, view.read_index());
   if (ran.error) return reject(reply, *ran.error);
+  if (batch.options.read_only && !view.is_read_only())
+    return reject(reply, {message::Reason::NOT_READ_ONLY, not_a_read_text});
   if (const auto read = view.check_siblings_were_read(); !read)
     return reject(reply, {message::Reason::UNPROCESSABLE, read.error().text});
 
@@ -418,8 +420,6 @@ std::optional<rejection> request_executor::check_changes(const batch_context& ba
                                                          std::uint64_t type,
                                                          std::size_t bytes) const {
   const auto& view = batch.view;
-  if (batch.options.read_only && !view.is_read_only())
-    return rejection{message::Reason::NOT_READ_ONLY, not_a_read_text};
   if (const auto bytes_max = group_.limits.request_bytes; bytes > bytes_max)
     return rejection{message::Reason::UNPROCESSABLE, too_large_message(bytes, bytes_max)};
   if (!view.has_changes()) return std::nullopt;

@@ -167,6 +167,9 @@ TEST(LeaderLeaderMerging, AScanThatShowsOnlyTheNewestSiblingIsRejected) {
   EXPECT_THAT(add(cluster, "c", "careless").wait().error_message(),
               testing::HasSubstr("call siblings()"));
   EXPECT_TRUE(add(cluster, "c", "careful").wait().done());
+  EXPECT_THAT(add(cluster, "c", "careless", 1, {.read_only = true}).wait().error_message(),
+              testing::HasSubstr("may change something"))
+      << "a request that is no read is refused for that first";
 }
 
 TEST(LeaderLeaderMerging, OnlyAScanOfTheKindThatHasSiblingsIsRejected) {

@@ -9,7 +9,7 @@
 #include "actors/entity/delivery/watch_hub.hpp"
 #include "actors/entity/node_environment.hpp"
 #include "actors/replication/multi_writer/crdt/merge_plan.hpp"
-#include "actors/replication/replica/scheduling/memory_admission.hpp"
+#include "actors/replication/replica/requests/request_runner.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 #include "runtime/service/execute.hpp"
 

@@ -12,7 +12,7 @@
 #include "actors/replication/leader_leader/leader.hpp"
 #include "actors/replication/leaderless/coordinator.hpp"
 #include "actors/replication/replica/partition_files.hpp"
-#include "actors/replication/replica/scheduling/memory_admission.hpp"
+#include "actors/replication/replica/requests/request_runner.hpp"
 #include "runtime/node/cluster/node_status.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/limits/disk_limit.hpp"

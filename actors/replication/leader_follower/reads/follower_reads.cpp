@@ -12,10 +12,8 @@
 // writes are known to be applied here (staleness_bound.hpp).
 #include "actors/replication/leader_follower/reads/follower_reads.hpp"
 
+#include "actors/replication/leader_follower/requests/request_batch.hpp"
 #include "actors/replication/replica/requests/client_messages.hpp"
-#include "actors/replication/replica/requests/prefetch.hpp"
-#include "actors/replication/replica/scheduling/memory_admission.hpp"
-#include "runtime/service/import_records.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -66,29 +64,12 @@ read_policy policy_of(message::SubmitBatch::Reader batch) {
           .min_index = {batch.getMinIndex()}};
 }
 
-request_reply rejected_read(request_sequence sequence, message::Reason reason, std::string text,
-                            std::string code = {}) {
-  return {sequence, message::Outcome::REJECTED, reason, std::move(text), std::move(code)};
-}
-
-/// Runs the handler of one request on the records `base`, and rejects the request if it writes.
-template <class Base>
-request_reply execute_read(role_base* self, const Base& base, message::Request::Reader request,
-                           std::int64_t now_ms, std::size_t batch_reply_bytes) {
+/// Runs the handler of one request on `view`, and rejects the request if it writes.
+request_reply execute_read(const request_runner& runner, const message::Request::Reader& request,
+                           request_view_base&& view) {
   const request_sequence sequence{request.getSequence()};
-  const auto& group = self->group();
-  read_view<Base> view{base, now_ms, group.partition};
-  auto outcome = group.handler_times.run([&] {
-    return execute_within_memory(
-        group.service, request, view, self->node(),
-        {group.limits.request_bytes, /*read_only=*/true, request.getAcceptsTail()},
-        batch_reply_bytes);
-  });
-  if (outcome.error)
-    return rejected_read(sequence, outcome.error->reason, std::move(outcome.error->text),
-                         outcome.error->code);
-  if (!view.is_read_only())
-    return rejected_read(sequence, message::Reason::NOT_READ_ONLY, not_a_read_text);
+  auto outcome = runner.run(request, view);
+  if (outcome.error) return refusal_reply(sequence, std::move(*outcome.error));
   return {.sequence = sequence,
           .text = {},
           .body = std::move(outcome.reply),
@@ -102,27 +83,30 @@ std::vector<frame> execute_all(role_base* self, const Base& base, request_slice&
   std::vector<request_reply> replies;
   const auto requests = slice.batch().getRequests();
   replies.reserve(requests.size());
-  const auto bytes_max = 2 * self->group().limits.frame_bytes;
-  auto& bytes = slice.progress.reply_bytes;
-  const auto* marked = marker_reason(base.get(restore_marker_key));
+  const auto& group = self->group();
+  auto runner =
+      runner_for(self->node(), group, slice, base.get(restore_marker_key), /*read_only=*/true);
   while (const auto next = slice.next()) {
     prefetch_records(base, requests, next->position);
     const auto request = requests[next->position];
 
     // Of several reasons to refuse the request, the last one wins.
-    auto refusal = reject_for_marker(marked, request);
-    if (next->refusal != nullptr) refusal = *next->refusal;
-    if (bytes >= bytes_max) refusal = {message::Reason::OVERLOADED, replies_too_large_text};
-
+    auto refused = reject_for_marker(runner.marker_reason, request);
+    if (next->refusal != nullptr) refused = *next->refusal;
+    if (runner.replied_bytes >= runner.replied_bytes_max)
+      refused = {message::Reason::OVERLOADED,
+                 "the replies to this batch are too large: send fewer requests at a time"};
     replies.push_back(
-        refusal ? rejected_read({request.getSequence()}, refusal->reason, std::move(refusal->text))
-                : execute_read(self, base, request, now_ms, bytes));
-    bytes += replies.back().size();
+        refused ? refusal_reply({request.getSequence()}, std::move(*refused))
+                : execute_read(runner, request, read_view{base, now_ms, group.partition}));
+    runner.replied_bytes += replies.back().size();
   }
-  return track_replies(
-      self->node(),
-      encode_replies({self->node().id, self->group().replica}, slice.client(), self->epoch(),
-                     header, std::move(replies), self->group().limits.entry_bytes));
+  slice.progress.reply_bytes = runner.replied_bytes;
+
+  auto frames = encode_replies({self->node().id, group.replica}, slice.client(), self->epoch(),
+                               header, std::move(replies), group.limits.entry_bytes);
+  self->node().memory->track_replies(frames);
+  return frames;
 }
 
 /// Returns the applied index, or none while the records are not consistent. A snapshot is written
@@ -284,7 +268,7 @@ void reject(role_base* self, const frame& batch, const sender& from, message::Re
   const auto submitted = opened.body<message::SubmitBatch>();
   std::vector<request_reply> replies;
   for (auto request : submitted.getRequests())
-    replies.push_back(rejected_read({request.getSequence()}, reason, text));
+    replies.push_back(refusal_reply({request.getSequence()}, {reason, text}));
   send_frames(self, from,
               encode_replies({self->node().id, self->group().replica}, from, self->epoch(),
                              {{submitted.getSession()}, {}, {}}, std::move(replies),

@@ -1,11 +1,6 @@
-// The path of a request:
-// 1. execute() runs the requests of one slice, and works out which commit their replies must wait
-//    for.
-// 2. execute_one() answers a retry with its stored reply or rejection, and refuses what must not
-//    run.
-// 3. run_handler() runs the service's handler in a transaction. A read ends here.
-// 4. admit_write() checks that the group has memory and disk space (*room*) for the write, which
-//    then joins the *open entry*, the log entry being built.
+// execute() runs the requests of one slice, and works out which commit their replies must wait for.
+// execute_one() takes each along the path of request_runner.hpp. A write then joins the *open
+// entry*, the log entry being built.
 //
 // Terms:
 // - The *backlog* is the leader's uncommitted entries. When it is full, each user may still write a
@@ -16,12 +11,7 @@
 
 #include "actors/entity/work/stored_record.hpp"
 #include "actors/replication/replica/requests/client_messages.hpp"
-#include "actors/replication/replica/requests/idempotency_rules.hpp"
-#include "actors/replication/replica/requests/prefetch.hpp"
-#include "actors/replication/replica/scheduling/disk_admission.hpp"
-#include "actors/replication/replica/scheduling/memory_admission.hpp"
 #include "runtime/core/calls/outcome.hpp"
-#include "runtime/service/import_records.hpp"
 
 #include <capnp/any.h>
 
@@ -31,11 +21,6 @@ namespace understudy::raft {
 
 namespace {
 
-constexpr const char* leader_disk_full_text =
-    "no space left on the leader's disk, free some space: reads and deletes still work";
-constexpr const char* backlog_full_text =
-    "the writes that wait for their commit have reached their limit, which follows memory_max: "
-    "send fewer large writes at a time";
 /// The rejection of a retry that comes after a later call of the same actor has run. Executing it
 /// would break the order of that actor's calls (ordered_calls.hpp).
 const auto& overtaken_retry = *new rejection{message::Reason::OUT_OF_ORDER,
@@ -60,12 +45,18 @@ bool needs_backlog_reserve(std::size_t bytes, const batch_limits& limits,
   return bytes > small_write_bytes_max && is_large_share_used;
 }
 
-/// On a full disk, delete-only requests may use a reserve, because deleting is how users free
-/// space. Writes without effect, such as polling for a lock, must leave enough of the reserve
-/// unused.
-bool may_use_disk_reserve(const request_view& view, std::size_t bytes, const batch_limits& limits) {
-  return view.counts_as_delete() && bytes < limits.reserve_bytes &&
-         (view.has_changes() || limits.has_spare_reserve);
+/// Returns the rejection of a write of `bytes` if the leader's disk is full. Delete-only requests
+/// may then use a reserve, because deleting is how users free space. Writes without effect, such as
+/// polling for a lock, must leave enough of the reserve unused.
+std::optional<rejection> check_leader_disk(const request_view& view, std::size_t bytes,
+                                           const batch_limits& limits) {
+  if (!limits.disk_full) return std::nullopt;
+  const bool may_use_reserve = view.counts_as_delete() && bytes < limits.reserve_bytes &&
+                               (view.has_changes() || limits.has_spare_reserve);
+  if (may_use_reserve) return std::nullopt;
+  return rejection{
+      message::Reason::DISK_FULL,
+      "no space left on the leader's disk, free some space: reads and deletes still work"};
 }
 
 std::uint64_t fingerprint_of(message::Request::Reader request) try {
@@ -82,14 +73,6 @@ bool observes_state(const request_reply& reply) {
   return is_handler_rejection(reply.reason) || reply.reason == message::Reason::INTERNAL_ERROR ||
          reply.reason == message::Reason::UNAVAILABLE ||
          reply.reason == message::Reason::PRECONDITION_FAILED;
-}
-
-/// Returns the reply to a request that this leader does not execute. A retry whose key may be
-/// forgotten is not *rejected*, because an earlier attempt may have run.
-request_reply refusal_reply(request_sequence sequence, rejection cause) {
-  const bool may_have_run = cause.reason == message::Reason::FORGOTTEN;
-  return {sequence, may_have_run ? message::Outcome::UNKNOWN : message::Outcome::REJECTED,
-          cause.reason, std::move(cause.text), std::move(cause.code)};
 }
 
 /// Returns what `replies` wait for, if the client has asked for `mode`.
@@ -119,13 +102,9 @@ auto stores_records(const batch_limits& limits) {
   };
 }
 
-/// Returns the rejection for `view` if the members lack the memory or the disk space, or nullopt.
-std::optional<rejection> check_room(const node_context& node, const request_view& view,
-                                    std::uint64_t request_type, const batch_limits& limits) {
-  if (auto refused = check_memory(node, view, request_type, stores_records(limits))) return refused;
-  if (limits.members == nullptr) return std::nullopt;
-  const auto voters = std::span{limits.members->nodes()}.first(limits.members->voter_count());
-  return check_disks(node, view, request_type, voters);
+std::span<const node_id> voters_of(const batch_limits& limits) {
+  if (limits.members == nullptr) return {};
+  return std::span{limits.members->nodes()}.first(limits.members->voter_count());
 }
 
 /// Returns what the replies to `slice` must wait for, unless reply_mode_of() finds an exception.
@@ -149,13 +128,6 @@ request_reply expired_session_reply(request_sequence sequence, bool is_later_sli
           .reason = message::Reason::SESSION_EXPIRED,
           .text = {},
           .body = {}};
-}
-
-/// Deducts what one request has used from `limits`, so that the next request cannot use it too.
-void deduct_usage(batch_limits& limits, std::size_t logged_bytes, std::size_t reply_bytes) {
-  limits.available_bytes -= std::min(limits.available_bytes, logged_bytes);
-  limits.reserve_bytes -= std::min(limits.reserve_bytes, logged_bytes);
-  limits.replied_bytes += reply_bytes;
 }
 
 /// Finds the retries that a later call of the same actor has overtaken (ordered_calls.hpp).
@@ -193,6 +165,16 @@ class call_chain_tracker {
 
 // -- Executing a slice
 
+/// The state of one slice during its execution.
+struct request_batch::slice_context {
+  const request_runner& runner;
+  const batch_limits& limits;
+  const log_index& next_index;  ///< The index of the open entry.
+  session_id session;
+  acknowledgement mode;
+  bool is_pinned;  ///< True for a retry that is pinned to this leader.
+};
+
 pending_reply request_batch::execute(request_slice& slice, understudy::epoch epoch,
                                      log_index next_index, batch_limits limits,
                                      const std::function<log_index()>& flush_entry) {
@@ -201,17 +183,15 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
   const session_id session{submitted.getSession()};
   const request_sequence first_open{submitted.getFirstPending()};
   auto requests = submitted.getRequests();
-  std::vector<reply_type> replies;
+  std::vector<request_reply> replies;
   replies.reserve(requests.size());
   const auto outcomes_before = outcomes_added_;
 
   const auto mode = requested_mode_of(slice, group_.acknowledge.mode);
-
-  // Complete the limits with what applies to this batch alone.
-  limits.read_only = submitted.getReadOnly();
-  limits.is_pinned = !from.epoch.is_none();
-  limits.marker_reason = marker_reason(uncommitted_.get(restore_marker_key));
-  limits.replied_bytes = slice.progress.reply_bytes;
+  const bool is_pinned = !from.epoch.is_none();
+  auto runner = runner_for(node_, group_, slice, uncommitted_.get(restore_marker_key),
+                           submitted.getReadOnly());
+  const slice_context context{runner, limits, next_index, session, mode, is_pinned};
 
   const bool session_known = uncommitted_.has_session(session);
   const auto replied_below = uncommitted_.first_open(session);
@@ -233,17 +213,21 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
         has_later_call_run || request.getIsOvertaken() ? &overtaken_retry : next->refusal;
 
     const auto bytes_before = bytes_;
-    replies.push_back(execute_one(session, request, refusal, next_index, limits, mode));
+    replies.push_back(execute_one(context, request, refusal));
     auto& reply = replies.back();
     // Once that later call is committed, no future leader will execute this request either, so the
     // rejection is final.
-    if (has_later_call_run && limits.is_pinned && reply.outcome == message::Outcome::REJECTED)
+    if (has_later_call_run && is_pinned && reply.outcome == message::Outcome::REJECTED)
       reply.is_final = true;
 
-    deduct_usage(limits, /*logged_bytes=*/bytes_ - bytes_before, reply.size());
-    slice.progress.reply_bytes = limits.replied_bytes;
-    if (bytes_ >= limits.entry_bytes) next_index = flush_entry();
+    // Deduct what the request has used, so that the next request cannot use it too.
+    const auto logged_bytes = bytes_ - bytes_before;
+    limits.available_bytes -= std::min(limits.available_bytes, logged_bytes);
+    limits.reserve_bytes -= std::min(limits.reserve_bytes, logged_bytes);
+    runner.replied_bytes += reply.size();
+    if (bytes_ >= group_.limits.entry_bytes) next_index = flush_entry();
   }
+  slice.progress.reply_bytes = runner.replied_bytes;
 
   // Let the replicas drop the replies that the client has received. That alone is worth no entry.
   const bool has_logged_outcomes = outcomes_added_ > outcomes_before;
@@ -260,15 +244,15 @@ pending_reply request_batch::execute(request_slice& slice, understudy::epoch epo
       observed_state ? std::max(required_commit_of(replies, next_index), earlier) : log_index{};
   earlier = std::max(earlier, required_commit);
 
-  const auto reply_mode = reply_mode_of(replies, mode, limits.is_pinned);
-  return {required_commit, /*round=*/0, from.reply_address(),
-          track_replies(node_, encode_replies({node_.id, group_.replica}, from, epoch,
-                                              {session, required_commit, {}}, std::move(replies),
-                                              group_.limits.entry_bytes)),
-          reply_mode};
+  const auto reply_mode = reply_mode_of(replies, mode, is_pinned);
+  auto frames =
+      encode_replies({node_.id, group_.replica}, from, epoch, {session, required_commit, {}},
+                     std::move(replies), group_.limits.entry_bytes);
+  node_.memory->track_replies(frames);
+  return {required_commit, /*round=*/0, from.reply_address(), std::move(frames), reply_mode};
 }
 
-log_index request_batch::required_commit_of(const std::vector<reply_type>& replies,
+log_index request_batch::required_commit_of(const std::vector<request_reply>& replies,
                                             log_index next_index) const {
   // At least 1, because index 0 would mean "do not wait".
   auto required = std::max(uncommitted_.commit(), log_index{1});
@@ -294,11 +278,9 @@ bool request_batch::is_retry(session_id session, message::Request::Reader reques
 }
 
 /// Answers one request: with its earlier answer if it is a retry, and otherwise by its handler.
-request_batch::reply_type request_batch::execute_one(session_id session,
-                                                     message::Request::Reader request,
-                                                     const rejection* refusal, log_index next_index,
-                                                     const batch_limits& limits,
-                                                     acknowledgement mode) {
+request_reply request_batch::execute_one(const slice_context& slice, const request_reader& request,
+                                         const rejection* refusal) {
+  const auto session = slice.session;
   const request_sequence sequence{request.getSequence()};
 
   // A retry in the same session gets the same answer as the first attempt.
@@ -306,7 +288,7 @@ request_batch::reply_type request_batch::execute_one(session_id session,
   if (reply != nullptr) return {.sequence = sequence, .text = {}, .body = {}, .body_ref = reply};
   const auto* rejected = uncommitted_.rejected().find(session, sequence);
   if (rejected != nullptr) return refusal_reply(sequence, *rejected);
-  if (limits.is_pinned && uncommitted_.rejected().may_have_forgotten(session, sequence))
+  if (slice.is_pinned && uncommitted_.rejected().may_have_forgotten(session, sequence))
     return {.sequence = sequence,
             .outcome = message::Outcome::UNKNOWN,
             .reason = message::Reason::OVERLOADED,
@@ -321,39 +303,36 @@ request_batch::reply_type request_batch::execute_one(session_id session,
     return reject(session, sequence, {parked.reason, parked.what()});
   }
   if (key != 0)
-    if (auto cached = find_idempotent_reply(session, key, request, limits)) return *cached;
+    if (auto cached = find_idempotent_reply(slice, key, request)) return *cached;
 
   // The request is new. These conditions keep its handler from running.
-  if (limits.stopping)
+  if (slice.limits.stopping)
     return {.sequence = sequence,
             .outcome = message::Outcome::REDIRECTED,
             .reason = message::Reason::STOPPING,
             .text = {},
             .body = {},
-            .is_final = !limits.is_pinned};
-  if (refusal != nullptr) return reject(session, sequence, *refusal);
-  if (auto cause = reject_for_marker(limits.marker_reason, request))
-    return reject(session, sequence, std::move(*cause));
-  if (limits.replied_bytes >= limits.reply_bytes)
-    return reject(session, sequence, {message::Reason::OVERLOADED, replies_too_large_text});
+            .is_final = !slice.is_pinned};
+  if (auto refused = slice.runner.admit(request, refusal))
+    return reject(session, sequence, std::move(*refused));
 
   // Run the handler. `body_ref` is set only if the reply was added to the log, which is the case
   // for writes. Only these need their idempotency key stored.
-  auto result = run_handler(session, request, next_index, limits, mode);
+  auto result = run_handler(slice, request);
   if (key != 0 && result.body_ref != nullptr)
-    record_idempotent_reply(key, request, *result.body_ref, next_index, limits);
+    record_idempotent_reply(slice, key, request, *result.body_ref);
   // A restore replaces the records, so forget all keys. They would otherwise make a retry skip a
   // write that the restored records do not contain.
   if (result.body_ref != nullptr && begins_restore(request))
-    uncommitted_.add(session_update{all_keys_session, {}}, next_index);
+    uncommitted_.add(session_update{all_keys_session, {}}, slice.next_index);
   return result;
 }
 
 // -- Idempotency keys
 
-std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
-    session_id session, std::uint64_t key, message::Request::Reader request,
-    const batch_limits& limits) {
+std::optional<request_reply> request_batch::find_idempotent_reply(const slice_context& slice,
+                                                                  std::uint64_t key,
+                                                                  const request_reader& request) {
   const auto stored = uncommitted_.find_key(key);
   const request_sequence sequence{request.getSequence()};
 
@@ -365,21 +344,21 @@ std::optional<request_batch::reply_type> request_batch::find_idempotent_reply(
         "the retry was not executed, because the service may have forgotten an earlier "
         "attempt under this Idempotency-Key; check whether that attempt has run"};
     const auto lookup = make_late_reply_lookup(request, {});
-    return lookup ? find_late_reply(session, *lookup, std::move(forgotten), limits)
-                  : reject(session, sequence, std::move(forgotten));
+    return lookup ? find_late_reply(slice, *lookup, std::move(forgotten))
+                  : reject(slice.session, sequence, std::move(forgotten));
   }
 
   // The key belongs to a different request if the fingerprints differ.
   const auto& first = *stored;
   if (first.fingerprint != fingerprint_of(request))
-    return reject(session, sequence,
+    return reject(slice.session, sequence,
                   is_retry_across_responder_change(request, first.fingerprint)
                       ? rejection{message::Reason::FORGOTTEN, lost_reply_text}
                       : rejection{message::Reason::MALFORMED, idempotency_conflict_text});
 
   // Repeat the first reply. If that left the request open, the records have the current one.
   if (const auto lookup = make_late_reply_lookup(request, first.reply))
-    return find_late_reply(session, *lookup, {message::Reason::FORGOTTEN, lost_reply_text}, limits);
+    return find_late_reply(slice, *lookup, {message::Reason::FORGOTTEN, lost_reply_text});
   auto reply = repeated_reply(sequence, first.reply);
   reply.is_repeated_write = true;
   return reply;
@@ -400,34 +379,32 @@ bool request_batch::may_have_forgotten_key(message::Request::Reader retry) {
 
 /// The reply that is stored with the key only says that the request is open, and would say so
 /// forever. The current state of the request is in the records, which `lookup` reads.
-request_batch::reply_type request_batch::find_late_reply(session_id session,
-                                                         capnp::MessageBuilder& lookup,
-                                                         rejection if_missing,
-                                                         const batch_limits& limits) {
+request_reply request_batch::find_late_reply(const slice_context& slice,
+                                             capnp::MessageBuilder& lookup, rejection if_missing) {
   const auto request = lookup.getRoot<message::Request>().asReader();
   const request_sequence sequence{request.getSequence()};
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto found =
-      execute_within_memory(group_.service, request, view, node_,
-                            {limits.request_bytes, /*read_only=*/true}, limits.replied_bytes);
+  auto reader = slice.runner;
+  reader.limits = {.bytes_max = reader.limits.bytes_max, .read_only = true};
+  auto found = reader.run(request, view);
   if (found.error) {
     // MALFORMED means that the key belongs to a different request. After any other error, the
     // outcome of the first attempt remains unknown.
     if (found.error->reason == message::Reason::MALFORMED)
-      return reject(session, sequence, std::move(*found.error));
+      return reject(slice.session, sequence, std::move(*found.error));
     return {sequence, message::Outcome::UNKNOWN, found.error->reason, found.error->text, {}};
   }
 
   const bool is_missing = entities::stored_record<message::LateReply>(found.reply)->isMissing();
-  if (is_missing) return reject(session, sequence, std::move(if_missing));
+  if (is_missing) return reject(slice.session, sequence, std::move(if_missing));
   return {
       .sequence = sequence, .text = {}, .body = std::move(found.reply), .is_repeated_write = true};
 }
 
 /// Adds the outcome of the key's artificial session to the log entry being built.
-void request_batch::record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
-                                            const std::string& reply, log_index next_index,
-                                            const batch_limits& limits) {
+void request_batch::record_idempotent_reply(const slice_context& slice, std::uint64_t key,
+                                            const request_reader& request,
+                                            const std::string& reply) {
   const auto holder = share_id::of(request);
   const auto kind = request.getTemporaryKeySeconds() > 0 ? key_kind::temporary : key_kind::lasting;
   idempotent_outcome outcome{holder.number(), fingerprint_of(request),
@@ -435,9 +412,10 @@ void request_batch::record_idempotent_reply(std::uint64_t key, message::Request:
 
   // If memory is short, a temporary key drops a large reply, and only prevents a second execution.
   const bool is_optional = kind == key_kind::temporary && is_large_reply(reply);
-  if (is_optional && node_.memory->find_full_key_share({.holder = holder,
-                                                        .kind = key_kind::optional_reply,
-                                                        .is_replica = stores_records(limits)}))
+  if (is_optional &&
+      node_.memory->find_full_key_share({.holder = holder,
+                                         .kind = key_kind::optional_reply,
+                                         .is_replica = stores_records(slice.limits)}))
     outcome.reply = {};
 
   auto bytes = outcome.encode();
@@ -445,12 +423,12 @@ void request_batch::record_idempotent_reply(std::uint64_t key, message::Request:
   // The sequence number of a key's outcome is 1, or the lifetime of a temporary key in seconds.
   const auto sequence = std::max(idempotent_outcome::sequence, {request.getTemporaryKeySeconds()});
   uncommitted_.add(request_outcome{idempotency_session(key), sequence, std::move(bytes)},
-                   next_index);
+                   slice.next_index);
 }
 
 /// Rejects a request, and remembers that, so that a late copy of the request is rejected too.
-request_batch::reply_type request_batch::reject(session_id session, request_sequence sequence,
-                                                rejection cause) {
+request_reply request_batch::reject(session_id session, request_sequence sequence,
+                                    rejection cause) {
   uncommitted_.rejected().add(session, sequence, cause);
   return refusal_reply(sequence, std::move(cause));
 }
@@ -458,27 +436,19 @@ request_batch::reply_type request_batch::reject(session_id session, request_sequ
 // -- Running the handler, and logging its write
 
 /// Runs the handler in a transaction, and adds the changes and the reply to the open entry.
-request_batch::reply_type request_batch::run_handler(session_id session,
-                                                     message::Request::Reader request,
-                                                     log_index next_index,
-                                                     const batch_limits& limits,
-                                                     acknowledgement mode) {
+request_reply request_batch::run_handler(const slice_context& slice,
+                                         const request_reader& request) {
+  const auto& [runner, limits, next_index, session, mode, is_pinned] = slice;
   const request_sequence sequence{request.getSequence()};
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto outcome = group_.handler_times.run([&] {
-    return execute_within_memory(group_.service, request, view, node_,
-                                 {limits.request_bytes, limits.read_only, request.getAcceptsTail()},
-                                 limits.replied_bytes);
-  });
+  auto outcome = runner.run(request, view);
 
   // The request is parked. It may be the retry of an open request whose key has expired, however.
   // Answering that needs no handler, so look for the late reply before refusing it.
   if (outcome.error && outcome.error->reason == message::Reason::PARKED)
     if (const auto lookup = make_late_reply_lookup(request, {}))
-      return find_late_reply(session, *lookup, std::move(*outcome.error), limits);
+      return find_late_reply(slice, *lookup, std::move(*outcome.error));
   if (outcome.error) return reject(session, sequence, std::move(*outcome.error));
-  if (limits.read_only && !view.is_read_only())
-    return reject(session, sequence, {message::Reason::NOT_READ_ONLY, not_a_read_text});
 
   // If-Match is checked after the handler, because only its changes show which records matter.
   const bool conditional = request.getIfMatch() != 0 && view.has_changes();
@@ -516,7 +486,11 @@ request_batch::reply_type request_batch::run_handler(session_id session,
 
   const auto body_bytes = body ? size_in_bytes(*body) : 0;
   const auto total_bytes = view.bytes() + bytes.size() + body_bytes;
-  if (auto refused = admit_write(request, view, bytes, total_bytes, next_index, limits))
+  if (auto refused = runner.admit_write(request, view, bytes, total_bytes,
+                                        check_leader_disk(view, total_bytes, limits),
+                                        stores_records(limits), voters_of(limits)))
+    return reject(session, sequence, std::move(*refused));
+  if (auto refused = check_backlog(slice, request, total_bytes))
     return reject(session, sequence, std::move(*refused));
 
   // Nothing can fail from here on, so the write becomes visible to later requests.
@@ -537,52 +511,29 @@ request_batch::reply_type request_batch::run_handler(session_id session,
       .sequence = sequence, .text = {}, .body = {}, .body_ref = stored_reply, .etag = etags.after};
 }
 
-std::optional<rejection> request_batch::admit_write(message::Request::Reader request,
-                                                    const request_view& view,
-                                                    std::string_view reply, std::size_t bytes,
-                                                    log_index next_index,
-                                                    const batch_limits& limits) {
-  if (bytes > limits.request_bytes)
-    return rejection{message::Reason::UNPROCESSABLE,
-                     too_large_message(bytes, limits.request_bytes)};
-
-  // The replicas need room for the records, and for the idempotency key.
-  if (limits.disk_full && !may_use_disk_reserve(view, bytes, limits))
-    return rejection{message::Reason::DISK_FULL, leader_disk_full_text};
-  if (auto refused = check_room(node_, view, request.getType(), limits)) return refused;
-  if (request.getIdempotencyKey() != 0) {
-    const auto holder = share_id::of(request);
-    const bool is_temporary = request.getTemporaryKeySeconds() > 0;
-    const key_request key{
-        .holder = holder,
-        .kind = is_temporary ? key_kind::temporary : kind_of_lasting_key(reply, holder),
-        .is_delete = view.has_changes() && view.counts_as_delete(),
-        .is_replica = stores_records(limits)};
-    if (auto refused = check_key_room(node_, group_.service.name(), key)) return refused;
-  }
-
+std::optional<rejection> request_batch::check_backlog(const slice_context& slice,
+                                                      const request_reader& request,
+                                                      std::size_t bytes) {
   // A batch of this size is appended at once, and its entry would be committed too late.
-  if (next_index > limits.last_timely_index && bytes_ + bytes >= group_.limits.append_bytes / 4)
+  const auto& limits = slice.limits;
+  if (slice.next_index > limits.last_timely_index &&
+      bytes_ + bytes >= group_.limits.append_bytes / 4)
     return rejection{message::Reason::OVERLOADED,
                      "the node is overloaded: the disks or links cannot commit further writes in "
                      "time; retry later"};
 
-  // This check comes last, because it takes the write's part of the reserve.
+  // The reserve comes last, because a write that fits takes its part at once.
   const auto backlog_bytes_max = group_.limits.uncommitted_bytes - limits.withheld_bytes;
-  if (needs_backlog_reserve(bytes, limits, backlog_bytes_max) &&
-      !use_backlog_reserve(share_id::of(request), bytes, backlog_bytes_max, next_index))
-    return rejection{message::Reason::OVERLOADED, backlog_full_text};
-  return std::nullopt;
-}
-
-bool request_batch::use_backlog_reserve(share_id holder, std::size_t bytes,
-                                        std::size_t backlog_bytes_max, log_index next_index) {
+  if (!needs_backlog_reserve(bytes, limits, backlog_bytes_max)) return std::nullopt;
   constexpr std::size_t overhead_bytes = 256;  // The leader's bookkeeping for one write.
+  const auto holder = share_id::of(request);
   backlog_reserve_.release(/*first=*/0, /*last=*/uncommitted_.commit().value);
-  bytes += overhead_bytes;
-  if (bytes > backlog_reserve_.room(holder, backlog_bytes_max)) return false;
-  backlog_reserve_.add(holder, bytes, next_index.value);
-  return true;
+  if (bytes + overhead_bytes > backlog_reserve_.room(holder, backlog_bytes_max))
+    return rejection{message::Reason::OVERLOADED,
+                     "the writes that wait for their commit have reached their limit, which "
+                     "follows memory_max: send fewer large writes at a time"};
+  backlog_reserve_.add(holder, bytes + overhead_bytes, slice.next_index.value);
+  return std::nullopt;
 }
 
 std::size_t request_batch::outcome_count() const {
@@ -622,9 +573,11 @@ periodic_task_result request_batch::run_periodic_task(const service::periodic_ta
                                                       log_index next_index,
                                                       const batch_limits& limits) {
   request_view view{uncommitted_, now_ms(), group_.partition};
-  auto outcome = understudy::execute(group_.service, periodic, view, node_, limits.request_bytes);
+  auto outcome =
+      understudy::execute(group_.service, periodic, view, node_, group_.limits.request_bytes);
   if (outcome.error) return outcome;
-  if (check_room(node_, view, /*request_type=*/0, limits)) return {};  // Skip this run.
+  if (check_room(node_, view, /*request_type=*/0, stores_records(limits), voters_of(limits)))
+    return {};  // Skip this run.
   add_changes(view.take_changes(), next_index);
   return outcome;
 }

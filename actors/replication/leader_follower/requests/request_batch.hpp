@@ -7,12 +7,12 @@
 #include "actors/replication/leader_follower/group.hpp"
 #include "actors/replication/leader_follower/log/commit_rules.hpp"
 #include "actors/replication/leader_follower/requests/uncommitted_state.hpp"
-#include "actors/replication/replica/requests/replies.hpp"
+#include "actors/replication/replica/requests/request_runner.hpp"
 #include "actors/replication/replica/scheduling/request_slice.hpp"
 #include "messages/frame.hpp"
 #include "messages/handlers.hpp"
 #include "runtime/node/limits/user_reserve.hpp"
-#include "runtime/service/execute.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <functional>
 #include <optional>
@@ -32,12 +32,6 @@ struct batch_limits {
   /// The part of replica_limits::uncommitted_bytes for which the memory account has no room.
   std::size_t withheld_bytes = 0;
   bool may_overshoot = true;  ///< If true, the last write may exceed `available_bytes`.
-  /// Size in bytes at which the leader finishes the log entry being built and starts the next.
-  std::size_t entry_bytes = 16u << 20;
-  std::size_t request_bytes = 40u << 20;  ///< Maximum size of one request's changes and reply.
-  /// Maximum total size of a batch's replies. The remaining requests are rejected.
-  std::size_t reply_bytes = 128u << 20;
-  std::size_t replied_bytes = 0;  ///< The size of the replies to the batch so far.
   /// If true, the disk is full and writes are rejected, except writes that may use `reserve_bytes`.
   bool disk_full = false;
   std::size_t reserve_bytes = 0;  ///< Bytes that delete-only requests may still use on a full disk.
@@ -45,9 +39,6 @@ struct batch_limits {
   bool has_spare_reserve = false;
   /// If true, a leadership transfer is in progress and requests are redirected.
   bool stopping = false;
-  bool read_only = false;               ///< If true, requests that may change records are rejected.
-  bool is_pinned = false;               ///< True for a retry that is pinned to this leader.
-  const char* marker_reason = nullptr;  ///< Set during a restore or a freeze.
   /// The members whose memory limits apply in addition to the leader's limit. May be null.
   const group_configuration* members = nullptr;
   /// Later entries would be committed too late. The leader then accepts only the writes that group
@@ -56,6 +47,20 @@ struct batch_limits {
 
   bool is_overloaded() const { return available_bytes == 0; }
 };
+
+/// Returns the runner for `slice` at a replica whose record at restore_marker_key is `marker`.
+inline request_runner runner_for(const node_context& node, const raft::group& group,
+                                 const request_slice& slice, const record_bytes& marker,
+                                 bool read_only) {
+  return {.node = node,
+          .target = group.service,
+          .handler_times = group.handler_times,
+          .limits = {group.limits.request_bytes, read_only, /*allows_tail=*/true},
+          .marker_reason = marker_reason(marker),
+          .replied_bytes = slice.progress.reply_bytes,
+          .replied_bytes_max = 2 * group.limits.frame_bytes,
+          .has_temporary_keys = true};
+}
 
 class request_batch {
  public:
@@ -87,44 +92,37 @@ class request_batch {
   const entry_content& seal();
 
  private:
-  using reply_type = request_reply;
+  using request_reader = message::Request::Reader;
+  struct slice_context;
 
   /// Returns the index that must be committed before `replies` may be sent. A read depends only on
   /// the entries that wrote the records read. Unrelated writes, which can stall on a full disk,
   /// thus do not delay the read.
-  log_index required_commit_of(const std::vector<reply_type>& replies, log_index next_index) const;
-  reply_type execute_one(session_id session, message::Request::Reader request,
-                         const rejection* refusal, log_index next_index, const batch_limits& limits,
-                         acknowledgement mode);
+  log_index required_commit_of(const std::vector<request_reply>& replies,
+                               log_index next_index) const;
+  request_reply execute_one(const slice_context& slice, const request_reader& request,
+                            const rejection* refusal);
   /// Returns the answer to a request whose scoped idempotency key `key` was used before, or may
   /// have been. Returns nullopt if the key is new.
-  std::optional<reply_type> find_idempotent_reply(session_id session, std::uint64_t key,
-                                                  message::Request::Reader request,
-                                                  const batch_limits& limits);
+  std::optional<request_reply> find_idempotent_reply(const slice_context& slice, std::uint64_t key,
+                                                     const request_reader& request);
   /// Returns true if the first attempt of `retry` may have stored a key that is gone by now.
   bool may_have_forgotten_key(message::Request::Reader retry);
   /// Executes `lookup`, a result of make_late_reply_lookup(), and returns the answer to the retry.
-  reply_type find_late_reply(session_id session, capnp::MessageBuilder& lookup,
-                             rejection if_missing, const batch_limits& limits);
-  void record_idempotent_reply(std::uint64_t key, message::Request::Reader request,
-                               const std::string& reply, log_index next_index,
-                               const batch_limits& limits);
-  reply_type reject(session_id session, request_sequence sequence, rejection cause);
-  reply_type run_handler(session_id session, message::Request::Reader request, log_index next_index,
-                         const batch_limits& limits, acknowledgement mode);
-  /// Returns why the group cannot store a write of `bytes` with its `reply` now, or nullopt if it
-  /// can. Counts a write that needs the reserve of the backlog.
-  std::optional<rejection> admit_write(message::Request::Reader request, const request_view& view,
-                                       std::string_view reply, std::size_t bytes,
-                                       log_index next_index, const batch_limits& limits);
+  request_reply find_late_reply(const slice_context& slice, capnp::MessageBuilder& lookup,
+                                rejection if_missing);
+  void record_idempotent_reply(const slice_context& slice, std::uint64_t key,
+                               const request_reader& request, const std::string& reply);
+  request_reply reject(session_id session, request_sequence sequence, rejection cause);
+  request_reply run_handler(const slice_context& slice, const request_reader& request);
+  /// Returns why the backlog cannot take a write of `bytes` now, or nullopt if it can. Counts a
+  /// write that needs the reserve until its commit.
+  std::optional<rejection> check_backlog(const slice_context& slice, const request_reader& request,
+                                         std::size_t bytes);
   /// Adds `changes` to the log entry being built. Returns the range [first, second) that they
   /// occupy in the entry's list of changes.
   std::pair<std::size_t, std::size_t> add_changes(std::vector<change> changes,
                                                   log_index next_index);
-  /// Returns true if a write of `bytes` fits into the reserve, and counts the write until its
-  /// commit.
-  bool use_backlog_reserve(share_id holder, std::size_t bytes, std::size_t backlog_bytes_max,
-                           log_index next_index);
   std::size_t outcome_count() const;
   std::int64_t now_ms() {
     return uncommitted_.clock().now_ms(*node_.ports.clock, node_.observed->clocks);

@@ -2,7 +2,7 @@
 //
 // 1. execute_once() answers a retry within the client's session with the recorded outcome.
 // 2. execute_fresh() does the same for a retry under an idempotency key, from any session.
-// 3. run_handler() runs the handler, checks the limits, and writes the changes as a log entry.
+// 3. run_handler() takes a new request along the path of request_runner.hpp, into a log entry.
 //
 // Each returns the id of the request's entry, or none. encode_result() then builds the reply
 // frames. They carry the *session token*, a version vector that covers what the batch has read and
@@ -11,11 +11,8 @@
 #include "actors/replication/multi_writer/requests/request_executor.hpp"
 
 #include "actors/replication/multi_writer/requests/tracking_view.hpp"
-#include "actors/replication/replica/requests/idempotency_rules.hpp"
-#include "actors/replication/replica/requests/prefetch.hpp"
+#include "actors/replication/replica/requests/request_runner.hpp"
 #include "actors/replication/replica/requests/transfer_time.hpp"
-#include "actors/replication/replica/scheduling/disk_admission.hpp"
-#include "actors/replication/replica/scheduling/memory_admission.hpp"
 #include "messages/flat_copy.hpp"
 #include "messages/text.hpp"
 #include "runtime/service/import_records.hpp"
@@ -77,18 +74,6 @@ auto stores_partition(const group& replica_group) {
   };
 }
 
-/// Returns the rejection for `view` if the replicas lack the memory or the disk space, or nullopt.
-/// A write with the acknowledgement level `async` needs only the local disk.
-std::optional<rejection> check_replicas_room(const node_context& node, const group& replica_group,
-                                             const tracking_view& view, std::uint64_t request_type,
-                                             acknowledgement level) {
-  if (auto refused = check_memory(node, view, request_type, stores_partition(replica_group)))
-    return refused;
-  return check_disks(node, view, request_type,
-                     level == acknowledgement::async ? std::span{&node.id, 1}
-                                                     : std::span{replica_group.replicas()});
-}
-
 }  // namespace
 
 time_point reply_deadline(const node_context& node, message::SubmitBatch::Reader batch,
@@ -114,11 +99,11 @@ struct request_executor::batch_context {
   /// The session token: a replica that has these entries can give the same replies.
   crdt::version_vector token;
   executed_batch result;
+  /// Has no limit on the replies to a batch, because check_batch() limits those of all batches.
+  request_runner runner;
   std::optional<rejection> reject_all = {};
-  const rejection* refusal = nullptr;   ///< The reason to reject the current request, if fresh.
-  bool repeated = false;                ///< True if a reply was taken from an earlier attempt.
-  const char* marker_reason = nullptr;  ///< Set during a restore or a freeze.
-  std::size_t replied_bytes = 0;        ///< The size of the replies so far.
+  const rejection* refusal = nullptr;  ///< The reason to reject the current request, if fresh.
+  bool repeated = false;               ///< True if a reply was taken from an earlier attempt.
 
   session_id session() const { return {requests.getSession()}; }
 };
@@ -136,14 +121,16 @@ executed_batch request_executor::execute(request_slice& slice, const execute_opt
   const auto requests = slice.batch();
   const auto& from = slice.client();
   auto client_vector = text_of(requests.getMinVector());
-  batch_context batch{requests,
-                      options,
-                      {store_, now_ms_, group_},
-                      crdt::version_vector::decode(client_vector).value_or(crdt::version_vector{}),
-                      {.client = from.node, .required = options.required}};
+  batch_context batch{
+      requests,
+      options,
+      {store_, now_ms_, group_},
+      crdt::version_vector::decode(client_vector).value_or(crdt::version_vector{}),
+      {.client = from.node, .required = options.required},
+      {node_, group_.service, handler_times_, {group_.limits.request_bytes, options.read_only}}};
   batch.reject_all = check_batch(batch);
   if (!batch.reject_all)
-    batch.marker_reason = marker_reason(store_.records().get(restore_marker_key).value);
+    batch.runner.marker_reason = marker_reason(store_.records().get(restore_marker_key).value);
 
   // executed_requests assumes that the entry of a request is newer than the request's first
   // attempt. Advance the clock to make that true, and drop the outcomes that the client has
@@ -187,7 +174,7 @@ std::vector<request_reply> request_executor::execute_requests(batch_context& bat
     auto& reply = replies.emplace_back();
     reply.sequence = {list[i].getSequence()};
     const auto entry = execute_once(batch, list[i], reply);
-    batch.replied_bytes += reply.body.size();
+    batch.runner.replied_bytes += reply.body.size();
     if (reply.sequence.is_none()) replies.pop_back();
 
     // Add the entry to the token, and note it as the one that the reply waits for. A repeated reply
@@ -217,10 +204,10 @@ void request_executor::encode_result(batch_context& batch, std::vector<request_r
                       result.written.number};
 
   // The epoch tells a coordinating client under which assignment the acknowledgements count.
-  result.replies = track_replies(
-      node_, encode_replies({node_.id, replica_key(group_.service.name(), group_.partition)}, from,
-                            {group_.assignment.version}, header, std::move(replies),
-                            group_.limits.frame_bytes / 4));
+  result.replies = encode_replies({node_.id, replica_key(group_.service.name(), group_.partition)},
+                                  from, {group_.assignment.version}, header, std::move(replies),
+                                  group_.limits.frame_bytes / 4);
+  node_.memory->track_replies(result.replies);
   for (const auto& each : result.replies) result.bytes += each.size();
   produced_reply_bytes_ += result.bytes;
 }
@@ -246,8 +233,7 @@ crdt::dot request_executor::execute_once(batch_context& batch, const request_rea
                                          request_reply& reply) {
   // A read may run any number of times, so nothing is recorded.
   if (batch.options.read_only) {
-    const auto entry =
-        batch.refusal ? reject(reply, *batch.refusal) : run_handler(batch, request, {}, reply);
+    const auto entry = run_handler(batch, request, {}, reply);
     reply.is_final = reply.outcome != message::Outcome::DONE;  // No attempt can have an effect.
     return entry;
   }
@@ -300,10 +286,6 @@ crdt::dot request_executor::execute_fresh(batch_context& batch, const request_re
       return repeat_reply(batch, *before, reply);
     }
   }
-
-  // A refusal comes last, because a request that has already run must never be reported as
-  // rejected.
-  if (batch.refusal) return reject(reply, *batch.refusal);
   return run_handler(batch, request, idempotency, reply);
 }
 
@@ -324,68 +306,47 @@ crdt::dot request_executor::repeat_reply(batch_context& batch,
 }
 
 /// Runs the handler, and turns its changes into an entry. `idempotency` has the key and the
-/// fingerprint of the request, if the request has a key. Each step but the last may reject:
-/// 1. Check that the partition accepts the request now.
-/// 2. Run the handler, and check its changes against the limits.
-/// 3. Return early if the request needs no entry.
-/// 4. Prepare the entry's metadata.
-/// 5. Write the entry.
+/// fingerprint of the request, if the request has a key.
 crdt::dot request_executor::run_handler(batch_context& batch, const request_reader& request,
                                         const request_metadata& idempotency,
                                         request_reply& reply) try {
-  // 1. A restore or a freeze blocks the partition, and an outdated replica must not start work.
-  auto& view = batch.view;
-  view.reset();
-  if (auto refusal = reject_for_marker(batch.marker_reason, request))
-    return reject(reply, std::move(*refusal));
+  const auto& runner = batch.runner;
+  if (auto refused = runner.admit(request, batch.refusal))
+    return reject(reply, std::move(*refused));
   if (starts_work(request) && !may_start_work_()) return reject(reply, outdated_rejection(node_));
 
-  // 2. The handler's changes stay in the view, so each check below can still discard them.
-  const auto bytes_max = group_.limits.request_bytes;
-  auto ran = handler_times_.run([&] {
-    return execute_within_memory(group_.service, request, view, node_,
-                                 {bytes_max, batch.options.read_only}, batch.replied_bytes);
-  });
+  auto& view = batch.view;
+  view.reset();
+  auto ran = runner.run(request, view);
   batch.result.read_index = std::max(batch.result.read_index, view.read_index());
-  if (ran.error) return reject(reply, *ran.error);
-  if (batch.options.read_only && !view.is_read_only())
-    return reject(reply, {message::Reason::NOT_READ_ONLY, not_a_read_text});
+  if (ran.error) return reject(reply, std::move(*ran.error));
   if (const auto read = view.check_siblings_were_read(); !read)
     return reject(reply, {message::Reason::UNPROCESSABLE, read.error().text});
 
-  const auto bytes = view.bytes() + ran.reply.size();
-  if (auto refused = check_changes(batch, request.getType(), bytes))
-    return reject(reply, std::move(*refused));
-  if (auto refused =
-          check_replicas_room(node_, group_, view, request.getType(), batch.options.required.level))
-    return reject(reply, std::move(*refused));
-
-  // 3. A request without changes needs no entry, unless it is a write under an idempotency key.
+  // A request without changes needs no entry, unless it is a write under an idempotency key.
   // Suppose that a DEL finds no record, and a SET follows. Without an entry, another replica would
   // not recognize a retry of the DEL, and would delete the new record.
   const bool needs_entry = request.getIdempotencyKey() != 0 && !is_repeatable(view, request) &&
                            !store_.log().is_full() && !batch.options.read_only;
-  if (needs_entry && batch.options.reject_deletes)
-    return reject(reply, *batch.options.reject_deletes);
   if (!view.has_changes() && !needs_entry) {
     reply.body = std::move(ran.reply);
     return {};
   }
 
-  // 4. The entry needs room for the idempotency key, and a copy of the request's body.
-  const auto holder = share_id::of(request);
-  if (idempotency.idempotency_key != 0) {
-    const bool is_delete = view.has_changes() && view.counts_as_delete();
-    if (auto refused = check_key_room(
-            node_, group_.service.name(),
-            {holder, kind_of_lasting_key(ran.reply, holder), is_delete, stores_partition(group_)}))
-      return reject(reply, std::move(*refused));
-  }
-  if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes()))
+  // A write with the acknowledgement level `async` needs only the local disk.
+  const bool is_async = batch.options.required.level == acknowledgement::async;
+  const auto voters = is_async ? std::span{&node_.id, 1} : std::span{group_.replicas()};
+  const auto bytes = view.bytes() + ran.reply.size();
+  if (auto refused = runner.admit_write(request, view, ran.reply, bytes,
+                                        check_log(batch, request.getType(), bytes),
+                                        stores_partition(group_), voters))
+    return reject(reply, std::move(*refused));
+  if (!view.counts_as_delete() && !backlog_.admits_write(bytes - ran.reply.size()))
     return reject(
         reply,
         {message::Reason::OVERLOADED,
          "the node is overloaded: its disk cannot store further writes in time; retry later"});
+
   try {
     if (!flat_copy(request.getBody().getAs<capnp::AnyStruct>(), body_)) copy_body(request, body_);
   } catch (...) {  // The request is malformed in a part that the handler did not read.
@@ -393,6 +354,8 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   }
 
   // The request is logged for the loss journal, unless the entry would become too large.
+  const auto bytes_max = group_.limits.request_bytes;
+  const auto holder = share_id::of(request);
   const bool fits =
       body_.size() <= (store_.log().is_full() ? bytes + entry_overhead_bytes : bytes_max - bytes);
   const request_metadata metadata{
@@ -405,7 +368,7 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
       .reply = kept_reply(reply_for_retries(request, ran.reply), holder, key_kind::lasting),
       .owner = holder.number()};
 
-  // 5. Peers with a full disk receive the log up to the last delete, so note its position.
+  // Peers with a full disk receive the log up to the last delete, so note its position.
   if (view.has_changes() && view.counts_as_delete()) last_delete_index_ = store_.log().next_index();
   const auto entry = store_.write(view, &metadata);
   reply.body = std::move(ran.reply);
@@ -414,19 +377,14 @@ crdt::dot request_executor::run_handler(batch_context& batch, const request_read
   return reject(reply, rejection_from_exception());
 }
 
-/// Returns the reason to discard the handler's result, or nullopt. `bytes` is the size of the
+/// Returns why the log cannot store the handler's result, or nullopt. `bytes` is the size of the
 /// changes and the reply. Deletes may use a reserve on a full disk, because deletes free space.
-std::optional<rejection> request_executor::check_changes(const batch_context& batch,
-                                                         std::uint64_t type,
-                                                         std::size_t bytes) const {
-  const auto& view = batch.view;
-  if (const auto bytes_max = group_.limits.request_bytes; bytes > bytes_max)
-    return rejection{message::Reason::UNPROCESSABLE, too_large_message(bytes, bytes_max)};
-  if (!view.has_changes()) return std::nullopt;
-
+std::optional<rejection> request_executor::check_log(const batch_context& batch, std::uint64_t type,
+                                                     std::size_t bytes) const {
   // A snapshot chunk holds whole hash slots, so a slot must not outgrow the memory for one chunk.
   // The delivery of messages between entities is exempt, because a rejected message would block all
   // later ones in its channel. So are the requests with which an operator sets messages aside.
+  const auto& view = batch.view;
   const auto slot_bytes_max = 2 * group_.limits.request_bytes;
   const bool is_exempt = type == capnp::typeId<message::OutboxRequest>() ||
                          type == capnp::typeId<message::OperatorRequest>();
@@ -471,7 +429,7 @@ bool request_executor::run_periodic_task(const service::periodic_task& task,
   }
 
   // Under pressure, skip this run. The task comes again after its interval.
-  if (check_replicas_room(node_, group_, view, /*request_type=*/0, acknowledgement::async))
+  if (check_room(node_, view, /*request_type=*/0, stores_partition(group_), {&node_.id, 1}))
     return false;
   if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes())) return false;
   if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);

@@ -97,8 +97,8 @@ class request_executor {
                          request_reply& reply) const;
 
   std::optional<rejection> check_batch(const batch_context& batch) const;
-  std::optional<rejection> check_changes(const batch_context& batch, std::uint64_t type,
-                                         std::size_t bytes) const;
+  std::optional<rejection> check_log(const batch_context& batch, std::uint64_t type,
+                                     std::size_t bytes) const;
   void advance_time();
 
   const node_context& node_;

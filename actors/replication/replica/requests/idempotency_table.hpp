@@ -4,7 +4,7 @@
 ///
 /// A key leaves only when its lifetime has passed. The table has no size limit, because a replica
 /// that evicted a key would run a retry twice once it led. It only reports its size to the node's
-/// memory account, and the admitting node refuses new keys in time (check_key_room()).
+/// memory account, and the admitting node refuses new keys in time (request_runner.hpp).
 
 #include "actors/replication/replica/requests/key_index.hpp"
 #include "runtime/node/limits/key_account.hpp"

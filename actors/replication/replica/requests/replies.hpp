@@ -6,6 +6,7 @@
 #include "messages/handlers.hpp"
 #include "runtime/core/records/record_bytes.hpp"
 #include "runtime/ports/clock.hpp"
+#include "runtime/service/execute.hpp"
 
 #include <optional>
 #include <string>
@@ -37,10 +38,13 @@ struct request_reply {
   std::size_t size() const { return bytes().size() + tail.bytes.size(); }
 };
 
-/// The rejection text for the remaining requests of a batch whose replies have reached the size
-/// limit.
-inline constexpr const char* replies_too_large_text =
-    "the replies to this batch are too large: send fewer requests at a time";
+/// Returns the reply to a request that is not executed. A retry whose key may be forgotten is not
+/// *rejected*, because an earlier attempt may have run.
+inline request_reply refusal_reply(request_sequence sequence, rejection cause) {
+  const bool may_have_run = cause.reason == message::Reason::FORGOTTEN;
+  return {sequence, may_have_run ? message::Outcome::UNKNOWN : message::Outcome::REJECTED,
+          cause.reason, std::move(cause.text), std::move(cause.code)};
+}
 
 /// The text for the unknown outcome of a leaderless write whose replica has failed or restarted.
 inline constexpr const char* replica_lost_text =

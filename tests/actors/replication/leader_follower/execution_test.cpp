@@ -303,9 +303,11 @@ TEST_F(Execution, DiscardsPeriodicTaskThatThrowsOrWritesTooMuch) {
                                         throw rejected{"not today"};
                                       }};
   EXPECT_EQ(batch->run_periodic_task(throws, next(), {}).error->text, "not today");
-  EXPECT_TRUE(batch->run_periodic_task(writes, next(), {.request_bytes = 139}).error);
+  replica_group.limits.request_bytes = 139;
+  EXPECT_TRUE(batch->run_periodic_task(writes, next(), {}).error);
   EXPECT_TRUE(batch->empty());
-  const auto kept = batch->run_periodic_task(writes, next(), {.request_bytes = 140});
+  replica_group.limits.request_bytes = 140;
+  const auto kept = batch->run_periodic_task(writes, next(), {});
   EXPECT_FALSE(kept.error);
   EXPECT_TRUE(kept.has_more);
   EXPECT_EQ(uncommitted->size(), 2u);

@@ -44,7 +44,8 @@ class LargeBatches : public Execution {
 TEST_F(LargeBatches, AreSplitAcrossEntries) {
   const auto session = open();
   flush_batch(true);
-  const auto pending = writes(session, 5, {.entry_bytes = 100});
+  replica_group.limits.entry_bytes = 100;
+  const auto pending = writes(session, 5, {});
   EXPECT_GE(entries_sealed, 2);
   EXPECT_GT(store.log->last_index(), log_index{2});
   if (!batch->empty()) flush_batch(false);
@@ -145,7 +146,8 @@ TEST_F(LargeBatches, HoldTheReadsOfALaterSliceUntilTheEarlierWritesCommit) {
 TEST_F(LargeBatches, RejectRequestsBeyondReplySizeLimit) {
   const auto session = open();
   flush_batch(true);
-  const auto results = outcomes(writes(session, 10, {.reply_bytes = 40}));
+  replica_group.limits.frame_bytes = 20;
+  const auto results = outcomes(writes(session, 10, {}));
   EXPECT_EQ(results.front(), message::Outcome::DONE);
   EXPECT_EQ(results.back(), message::Outcome::REJECTED);
 }
@@ -155,7 +157,9 @@ TEST_F(LargeBatches, RejectOversizedRequestAtomically) {
   flush_batch(true);
   const auto rejected =
       "rejected " + std::to_string(static_cast<int>(message::Reason::UNPROCESSABLE));
-  EXPECT_EQ(text(write(session, 1, 5, 1, {.request_bytes = 20})), rejected);
+  replica_group.limits.request_bytes = 20;
+  EXPECT_EQ(text(write(session, 1, 5)), rejected);
+  replica_group.limits = {};
   EXPECT_TRUE(batch->empty());
   EXPECT_EQ(text(read(session, 2)), "done 0");
   EXPECT_EQ(text(write(session, 1, 5)), rejected) << "the retry gets the same rejection";

@@ -89,13 +89,7 @@ std::vector<frame> execute_all(role_base* self, const Base& base, request_slice&
   while (const auto next = slice.next()) {
     prefetch_records(base, requests, next->position);
     const auto request = requests[next->position];
-
-    // Of several reasons to refuse the request, the last one wins.
-    auto refused = reject_for_marker(runner.marker_reason, request);
-    if (next->refusal != nullptr) refused = *next->refusal;
-    if (runner.replied_bytes >= runner.replied_bytes_max)
-      refused = {message::Reason::OVERLOADED,
-                 "the replies to this batch are too large: send fewer requests at a time"};
+    auto refused = runner.admit(request, next->refusal);
     replies.push_back(
         refused ? refusal_reply({request.getSequence()}, std::move(*refused))
                 : execute_read(runner, request, read_view{base, now_ms, group.partition}));

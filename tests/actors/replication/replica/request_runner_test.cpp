@@ -65,5 +65,18 @@ TEST_F(RequestRunner, RefusesAWriteForTheFirstCauseInItsOrder) {
   }
 }
 
+TEST_F(RequestRunner, RefusesARequestForTheFirstCauseInItsOrder) {
+  const std::array expected{"no turn", "a restore", "replies to this batch", "none"};
+  const rejection late{message::Reason::OVERLOADED, "no turn"};
+  runner.replied_bytes_max = 100;
+  for (unsigned causes = 0; causes < 8; ++causes) {
+    runner.marker_reason = (causes & 2u) != 0 ? "a restore" : nullptr;
+    runner.replied_bytes = (causes & 4u) != 0 ? 100 : 99;
+    const auto refused = runner.admit(request.asReader(), (causes & 1u) != 0 ? &late : nullptr);
+    const auto first = static_cast<std::size_t>(std::countr_zero(causes | 8u));
+    EXPECT_THAT(text_or_none(refused), testing::HasSubstr(expected.at(first))) << causes;
+  }
+}
+
 }  // namespace
 }  // namespace understudy

@@ -6,7 +6,6 @@
 
 #include <understudy/record.hpp>
 
-#include "actors/replication/multi_writer/conflicts/write_notes.hpp"
 #include "actors/replication/multi_writer/reporting.hpp"
 #include "actors/replication/multi_writer/requests/request_metadata.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
@@ -31,8 +30,8 @@ constexpr std::size_t read_bytes = 1u << 20;
 /// The least growth of the log that starts a scan ahead of compaction.
 constexpr std::uint64_t unscanned_bytes_min = 32u << 10;
 
-// A checkpoint holds an XXH3 checksum of the remainder, the format version, the version vector of
-// the scanned entries, and then the key and the history of each unresolved conflict.
+// A checkpoint holds an XXH3 checksum of the remainder, the format version, and the output of
+// unresolved_conflicts::encode().
 constexpr char checkpoint_format_version = 1;
 constexpr std::size_t checkpoint_bytes_max = 1u << 30;
 constexpr std::size_t checkpoint_bytes_per_ms = 4u << 10;  ///< Limits the average write rate.
@@ -44,17 +43,6 @@ constexpr duration checkpoint_interval_min = 100ms;
 std::size_t history_bytes_max(const node_context& node, std::uint32_t partitions) {
   constexpr std::size_t usual_bytes = 64u << 20;
   return std::min(usual_bytes, node.memory->buffer_bytes(SIZE_MAX) / 2 / partitions);
-}
-
-/// Returns the metadata of `source` without the request and its reply. The journal then lists the
-/// write, but cannot replay it.
-std::string metadata_without_body(const crdt::entry& source) {
-  auto request = decode_metadata(source.metadata);
-  if (!request) return {};
-  request->type = 0;
-  request->body = {};
-  request->reply = {};
-  return encode(*request);
 }
 
 std::string checkpoint_path(const group& replica_group) {
@@ -82,7 +70,6 @@ lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_gr
       group_(replica_group),
       store_(local_store),
       peers_(peers),
-      history_bytes_max_(history_bytes_max(self.node(), replica_group.partition.count)),
       salvage_(self, replica_group, local_store, peers,
                {[this](const crdt::conflict& each) {
                   on_conflict(each.key, each.is_late);
@@ -95,6 +82,8 @@ lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_gr
                   journal(std::exchange(unsalvageable_, {}), std::move(callback));
                 }}),
       resolved_vector_(local_store.resolved_vector()),
+      unresolved_(replica_group, local_store, self.node().name, resolved_vector_,
+                  history_bytes_max(self.node(), replica_group.partition.count)),
       log_start_(local_store.log().directory().first()),
       listed_vector_(resolved_vector_) {
   request_audit();
@@ -105,72 +94,13 @@ lost_write_tracker::lost_write_tracker(node_actor& self, const group& replica_gr
 
 void lost_write_tracker::on_conflict(const std::string& key, bool late) {
   conflicts_.add(key);
-  (void)track(key, late);
+  track(key, late);
 }
 
-/// Starts or continues tracking `key`. If `from_log_start` is true, the conflict may involve stable
-/// writes. Returns null if too many records are tracked.
-lost_write_tracker::unresolved_conflict* lost_write_tracker::track(const std::string& key,
-                                                                   bool from_log_start) {
+void lost_write_tracker::track(const std::string& key, bool from_log_start) {
   list_.dirty = true;
-  if (unresolved_.size() >= unresolved_max && !unresolved_.contains(key)) {
-    ++incomplete_count_;
-    return nullptr;
-  }
-
-  // Choose where the search for the record's writes begins. Normally, the stable writes can be
-  // skipped, because a new write is not concurrent with them. The whole log is searched if the
-  // caller asks for that, or if writes that are not stable yet have already been compacted.
-  const auto [position, added] = unresolved_.try_emplace(key);
-  auto& conflict = position->second;
-  const auto& directory = store_.log().directory();
-  if (from_log_start || (added && !stable_vector_.covers(directory.compacted_vector())))
-    rewind(conflict);
-  else if (added)
-    conflict.next_index = std::max(stable_index_.next(), directory.first());
-
-  // The siblings are noted now, because a later write may replace them before the scan.
-  conflict.updated_during_scan = true;
-  (void)observe_siblings(key, conflict.history);
-  checkpoint_.dirty = checkpoint_.dirty || conflict.history.has_gap();
-  return &conflict;
-}
-
-/// Makes the next scan search the whole log for the writes of `conflict`.
-void lost_write_tracker::rewind(unresolved_conflict& conflict) const {
-  const auto& directory = store_.log().directory();
-  conflict.next_index = directory.first();
-  conflict.in_scan = false;
-
-  // Undecided writes may have been compacted, so the history cannot be complete.
-  if (!resolved_vector_.covers(directory.compacted_vector()))
-    conflict.history.add_gap(directory.compacted_vector());
-}
-
-/// Adds a gap to the history if entries were compacted before a scan had read them.
-void lost_write_tracker::skip_compacted_entries(unresolved_conflict& conflict) const {
-  const auto& directory = store_.log().directory();
-  if (conflict.next_index >= directory.first()) return;
-  conflict.history.add_gap(directory.compacted_vector());
-  conflict.next_index = directory.first();
-}
-
-/// Adds the local siblings of the record to `history`. Returns the record's winner, or none.
-crdt::dot lost_write_tracker::observe_siblings(std::string_view key,
-                                               conflict_history& history) const {
-  const auto& records = store_.records();
-  const auto cells = records.cells_of(key);
-  const auto* whole = cells.find({});
-  if (whole == nullptr || whole->siblings.empty()) return {};
-
-  const auto dot_of = records.tag_resolver();
-  std::vector<crdt::dot> ids;
-  for (const auto& each : whole->siblings) ids.push_back(dot_of(each.tag));
-  // A single version is no conflict. Other nodes report their own losses.
-  for (const auto& each : whole->siblings)
-    if (ids.size() > 1 && std::string{records.info_of(each.tag).node} == self_.node().name)
-      history.add_sibling(dot_of(each.tag), each.timestamp, self_.node().name, ids);
-  return ids.front();  // The winner comes first.
+  const bool has_gap = unresolved_.track(key, from_log_start, stable_vector_, stable_index_);
+  checkpoint_.dirty = checkpoint_.dirty || has_gap;
 }
 
 void lost_write_tracker::on_snapshot_installed() {
@@ -255,24 +185,7 @@ void lost_write_tracker::start_scan() {
     scan.next = audit_from_;
     scan.audit.emplace(store_.records(), resolved_vector_, self_.node().name);
   }
-
-  // While a batch is pending, the records are ahead of the log, and their winners cannot be used.
-  const bool log_has_all_writes = store_.latest_index() == scan.last;
-  for (auto& [key, conflict] : unresolved_) {
-    skip_compacted_entries(conflict);
-    if (conflict.updated_during_scan) {
-      conflict.noted = scanned_applied_;
-      if (const auto unnoted = std::exchange(conflict.first_unnoted, {}); !unnoted.is_none())
-        conflict.next_index = std::clamp(unnoted, directory.first(), conflict.next_index);
-    }
-    scan.next = std::min(scan.next, conflict.next_index);
-    conflict.history.begin_scan();
-    scan.history_bytes += conflict.history.bytes();
-    conflict.in_scan = true;
-    conflict.updated_during_scan = false;
-    const auto winner = observe_siblings(key, conflict.history);
-    conflict.winner = log_has_all_writes ? std::optional{winner} : std::nullopt;
-  }
+  scan.next = std::min(scan.next, unresolved_.begin_scan());
   resume_scan();
 }
 
@@ -307,9 +220,7 @@ void lost_write_tracker::scan_record(const log_entry& record) {
   if (type == log_record_type::received_horizon) {
     auto horizon = crdt::version_vector::decode(body).value_or(scanned_applied_);
     horizon.intersect(scanned_applied_);
-    for (auto& [key, conflict] : unresolved_)
-      if (conflict.in_scan && record.index >= conflict.next_index)
-        conflict.history.add_gap(horizon);
+    unresolved_.add_snapshot(horizon, record.index);
     if (scan_->audit) scan_->audit->add_snapshot();
   }
 
@@ -319,100 +230,8 @@ void lost_write_tracker::scan_record(const log_entry& record) {
   for (auto more = batch.next(next); more && *more; more = batch.next(next)) {
     if (!scanned_applied_.covers(next.id)) continue;
     if (scan_->audit) scan_->audit->add_entry(next);
-    collect_writes(next, record.index);
+    unresolved_.add_entry(next, record.index);
   }
-}
-
-/// Adds the changes of `source`, which is in the log record `index`, to the histories.
-void lost_write_tracker::collect_writes(const crdt::entry& source, log_index index) {
-  const auto metadata_for = [&](const unresolved_conflict& conflict) -> std::string {
-    if (source.node != self_.node().name) return {};  // Other nodes report their own losses.
-    const bool has_room = conflict.history.bytes() < history_bytes_max_;
-    return has_room ? expand_metadata(source) : metadata_without_body(source);
-  };
-  const auto add = [&](unresolved_conflict& conflict, const crdt::change& change) {
-    if (!conflict.in_scan || index < conflict.next_index) return;
-    const auto bytes_before = conflict.history.bytes();
-    auto effects = crdt::effects_of(change);
-    auto notes = select_notes(conflict, source, change, index);
-    if (source.node == self_.node().name && !(effects.empty() && notes.empty()))
-      if (auto extent = extent_note_of(source, change)) notes.push_back(std::move(*extent));
-    for (auto& note : notes) effects.push_back({std::move(note), crdt::change_kind::merge});
-    for (auto& effect : effects) {
-      const bool resolves_siblings = change.resolves_siblings || !effect.path.empty();
-      const bool can_be_lost = effect.kind != crdt::change_kind::merge ||
-                               read_note(effect.path, note_kind::increment) ||
-                               read_note(effect.path, note_kind::renewal);
-      conflict.history.add_write({source.id, source.timestamp, std::string{source.node},
-                                  change.base, source.context, effect.kind, resolves_siblings,
-                                  std::move(effect.path),
-                                  can_be_lost ? metadata_for(conflict) : ""});
-    }
-
-    // Every increment repeats fields. If all were added, a busy record could never be decided.
-    if (conflict.history.has_erase_unseen_by(source.context) && crdt::repeats_fields(change))
-      conflict.history.add_write({.id = source.id,
-                                  .timestamp = source.timestamp,
-                                  .node = std::string{source.node},
-                                  .base = {},
-                                  .context = source.context,
-                                  .resolves_siblings = true,
-                                  .path = std::string{repeated_fields_path}});
-    charge_or_postpone(conflict, conflict.history.bytes() - bytes_before);
-  };
-
-  // A clear affects every record. Any other change affects the record of its key.
-  for (const auto& change : source.changes) {
-    if (change.kind == crdt::change_kind::base_vector) continue;
-    if (change.kind == crdt::change_kind::clear)
-      for (auto& [key, conflict] : unresolved_) add(conflict, change);
-    else if (const auto found = unresolved_.find(change.key); found != unresolved_.end())
-      add(found->second, change);
-  }
-}
-
-/// Returns those notes of `change` that can matter for `conflict`.
-std::vector<std::string> lost_write_tracker::select_notes(unresolved_conflict& conflict,
-                                                          const crdt::entry& source,
-                                                          const crdt::change& change,
-                                                          log_index index) const {
-  auto notes = notes_of(change, group_.plans.find(change.key));
-  std::erase_if(notes, [&](const std::string& note) {
-    if (read_note(note, note_kind::repeated_entry))
-      return !conflict.history.has_erase_unseen_by(source.context);
-
-    // An increment overrides nothing, and other nodes report their own losses.
-    const bool is_increment = read_note(note, note_kind::increment).has_value();
-    if (is_increment && source.node != self_.node().name) return true;
-    if (!is_increment && !read_note(note, note_kind::renewal)) return false;
-    if (conflict.noted.covers(source.id)) return false;
-    if (conflict.first_unnoted.is_none()) conflict.first_unnoted = index;
-    return true;
-  });
-  return notes;
-}
-
-/// Counts the `added_bytes` by which the history of `conflict` has grown. If the histories are
-/// full, leaves the conflict to a later scan. The first history that does not fit may overdraw the
-/// limit instead, so that each scan completes at least one, however large.
-void lost_write_tracker::charge_or_postpone(unresolved_conflict& conflict,
-                                            std::size_t added_bytes) {
-  auto& scan = *scan_;
-  if (scan.overdrawing == &conflict) return;
-  scan.history_bytes += added_bytes;
-  if (scan.history_bytes <= history_bytes_max_) return;
-
-  scan.history_bytes -= conflict.history.bytes();
-  if (scan.overdrawing == nullptr) {
-    scan.overdrawing = &conflict;
-    return;
-  }
-
-  // The writes from before the scan stay, because the log may no longer hold them.
-  conflict.history.undo_scan();
-  scan.history_bytes += conflict.history.bytes();
-  conflict.in_scan = false;
-  scan.has_postponed = true;
 }
 
 void lost_write_tracker::finish_scan() {
@@ -420,11 +239,13 @@ void lost_write_tracker::finish_scan() {
   scan_.reset();
   next_scan_at_ = self_.now() + scan_interval;
   const auto unresolved_before = unresolved_.size();
-  decide_conflicts(scan.last);
+  unresolved_.decide(scan.last, scanned_stable_, self_.node().ports.clock->wall_ms(), unjournaled_);
+  const bool has_resolved = unresolved_.size() < unresolved_before;
+  list_.dirty = list_.dirty || has_resolved;
 
   // The resolved conflicts have made room for the postponed ones. Scan again at the next tick, even
   // if the stable vector stands still, because compaction or a move does not wait for long.
-  if (scan.has_postponed && unresolved_.size() < unresolved_before) {
+  if (unresolved_.has_postponed() && has_resolved) {
     scanned_stable_ = {};
     next_scan_at_ = {};
   }
@@ -435,65 +256,19 @@ void lost_write_tracker::finish_scan() {
     if (scan.audit->is_incomplete()) report_incomplete("some");
     // The scan has not collected the writes of the audit's suspects. Track them, and forget when
     // and what was scanned last, so that the next tick starts a scan for them.
-    for (const auto& key : scan.audit->finish()) (void)track(key, /*from_log_start=*/true);
+    for (const auto& key : scan.audit->finish()) track(key, /*from_log_start=*/true);
     scanned_stable_ = {};
     scanned_applied_ = {};
     next_scan_at_ = {};
   }
 
-  if (incomplete_count_ > 0) {
-    report_incomplete(std::to_string(incomplete_count_));
-    incomplete_count_ = 0;
-  }
+  if (const auto count = unresolved_.take_incomplete_count(); count > 0)
+    report_incomplete(std::to_string(count));
   checkpoint_.dirty = checkpoint_.dirty || checkpoint_exists_;
   journal_decided_losses();
 }
 
-// -- deciding and journaling
-
-/// Decides each conflict that the finished scan has covered, and queues the lost requests of this
-/// node in `unjournaled_`. `scanned_to` is the last log record of the scan.
-void lost_write_tracker::decide_conflicts(log_index scanned_to) {
-  std::map<loss_key, loss> losses;  // A request that lost several records is one loss.
-  std::map<loss_key, std::uint64_t> wholly_lost_records;
-  std::size_t history_bytes = 0;
-  for (const auto& [key, conflict] : unresolved_)
-    if (!conflict.in_scan) history_bytes += conflict.history.bytes();
-  for (auto position = unresolved_.begin(); position != unresolved_.end();) {
-    const auto current = position++;
-    auto& [key, conflict] = *current;
-    if (!conflict.in_scan) continue;
-
-    // Collect the local requests that have lost.
-    const auto decision = conflict.history.decide(scanned_stable_, conflict.winner);
-    if (decision.incomplete) ++incomplete_count_;
-    const auto* plan = group_.plans.find(key);
-    const bool keeps_all_versions = plan != nullptr && (plan->needs_siblings || plan->custom_merge);
-    for (const auto& [write, winning_node, records_of_whole] : decision.lost) {
-      if (write.node != self_.node().name || (keeps_all_versions && write.is_put())) continue;
-      const auto winner = winning_node.empty() ? "another node" : winning_node;
-      auto item = make_loss(write, {}, winner + " wrote the same record concurrently");
-      auto& listed = losses.try_emplace(item.key, item).first->second;
-      listed.keys.push_back(key);
-      if (records_of_whole > 0) ++wholly_lost_records[item.key];
-      listed.is_partial = records_of_whole == 0 || wholly_lost_records[item.key] < records_of_whole;
-    }
-
-    // Forget a resolved conflict. Keep the history of any other while there is memory for it.
-    conflict.next_index = scanned_to.next();
-    if (conflict.history.is_resolved() && !conflict.updated_during_scan) {
-      unresolved_.erase(current);
-      list_.dirty = true;
-    } else if (const auto bytes = conflict.history.bytes();
-               history_bytes + bytes <= history_bytes_max_) {
-      history_bytes += bytes;
-    } else {
-      conflict.history.drop_writes();
-      rewind(conflict);
-    }
-  }
-  for (auto& [key, item] : losses) unjournaled_.push_back(std::move(item));
-}
+// -- journaling
 
 /// Logs that the journal may omit lost writes. `records` is the number of affected records.
 void lost_write_tracker::report_incomplete(const std::string& records) const {
@@ -505,36 +280,17 @@ void lost_write_tracker::report_incomplete(const std::string& records) const {
       {{"event", "loss_journal_gap"}, {"service", group_.name()}});
 }
 
-loss lost_write_tracker::make_loss(const concurrent_write& lost, std::vector<std::string> keys,
-                                   std::string reason) const {
-  const auto request = decode_metadata(lost.metadata).value_or(request_metadata{});
-  return {.key = {{lost.id.origin.value}, {lost.id.number}, 0},
-          .kind = loss_kind::ACKNOWLEDGED,
-          .service = group_.service.name(),
-          .partition = group_.partition,
-          .origin_node = lost.node,
-          .node = self_.node().name,
-          .reason = std::move(reason),
-          .executed_at_ms = lost.timestamp.ms(),
-          .lost_at_ms = self_.node().ports.clock->wall_ms(),
-          .session = request.session,
-          .sequence = request.sequence,
-          .keys = std::move(keys),
-          .type = request.type,
-          .body = std::string{request.body}};
-}
-
 void lost_write_tracker::on_unsalvageable_entry(const crdt::entry& lost, const char* reason) {
-  std::vector<std::string> keys;
-  for (const auto& each : lost.changes)
-    if (!each.key.empty()) keys.emplace_back(each.key);
   const concurrent_write write{.id = lost.id,
                                .timestamp = lost.timestamp,
                                .node = std::string{lost.node},
                                .base = {},
                                .context = {},
                                .metadata = expand_metadata(lost)};
-  unsalvageable_.push_back(make_loss(write, std::move(keys), reason));
+  const auto& node = self_.node();
+  unsalvageable_.push_back(loss_of(group_, node.name, write, reason, node.ports.clock->wall_ms()));
+  for (const auto& each : lost.changes)
+    if (!each.key.empty()) unsalvageable_.back().keys.emplace_back(each.key);
 }
 
 void lost_write_tracker::journal(std::vector<loss> lost, journal_callback callback) {
@@ -603,28 +359,7 @@ void lost_write_tracker::restore_checkpoint(std::string_view bytes) {
   const auto checksum = in.fixed64();
   in.require(checksum == XXH3_64bits(bytes.data(), bytes.size()));
   in.require(in.byte() == checkpoint_format_version);
-  const auto scanned = in.ok() ? crdt::version_vector::decode(bytes) : std::nullopt;
-  if (!scanned) {
-    report_incomplete("some");
-    return;
-  }
-
-  // Each conflict is searched for again in the log. What was compacted unscanned becomes a gap.
-  const auto& directory = store_.log().directory();
-  while (!in.at_end()) {
-    const auto [position, added] = unresolved_.try_emplace(std::string{in.text()});
-    auto& conflict = position->second;
-    conflict.next_index = directory.first();
-    conflict.updated_during_scan = true;
-    if (!scanned->covers(directory.compacted_vector()))
-      conflict.history.add_gap(directory.compacted_vector());
-    const bool is_intact =
-        in.ok() && conflict.history.merge_encoded(bytes, store_.records().applied());
-    if (!is_intact) {
-      report_incomplete("some");
-      return;
-    }
-  }
+  if (!in.ok() || !unresolved_.merge_encoded(bytes)) report_incomplete("some");
 }
 
 /// Rewrites the checkpoint if it is dirty, or deletes it if no conflict is left.
@@ -636,17 +371,8 @@ void lost_write_tracker::save_checkpoint() {
   // Without conflicts, the body stays empty, which deletes the file.
   std::string body;
   if (!unresolved_.empty()) {
-    auto first_unscanned = store_.log().next_index();
-    for (auto& [key, conflict] : unresolved_) {
-      skip_compacted_entries(conflict);
-      first_unscanned = std::min(first_unscanned, conflict.next_index);
-    }
     body.push_back(checkpoint_format_version);
-    store_.log().directory().vector_before(first_unscanned).encode(body);
-    for (const auto& [key, conflict] : unresolved_) {
-      crdt::put_text(key, body);
-      conflict.history.encode(body);
-    }
+    unresolved_.encode(body);
   }
 
   // Only one write runs at a time, and a large one delays the next for longer.

@@ -7,7 +7,7 @@
 /// change the winner (conflict_resolution.hpp). A conflict therefore passes through three stages:
 /// 1. The record store reports concurrent writes to a record, which is now *unresolved*.
 /// 2. A *scan* reads the log, and collects the writes to each unresolved record in a
-///    conflict_history.
+///    conflict_history (unresolved_conflicts.hpp).
 /// 3. The *stable vector*, the version vector of the entries that every replica has, comes to cover
 ///    these writes. The history then names the lost writes, and the tracker journals them.
 ///
@@ -17,9 +17,6 @@
 /// entries are saved in a checkpoint file. After a restart and after a snapshot transfer, a scan
 /// also searches for unreported conflicts (conflict_audit.hpp).
 ///
-/// The histories have a share of the node's memory. A conflict that does not fit is *postponed*: a
-/// later scan reads its writes from the log again.
-///
 /// Invariant: a surviving write is never journaled. If lost writes may be missing from the journal,
 /// the tracker logs an event. Each replica journals only the writes of its own node, and journaling
 /// is idempotent. The tracker also runs the salvage of a corrupted log (log_salvage.hpp).
@@ -27,10 +24,9 @@
 #include "actors/replication/losses/conflict_list.hpp"
 #include "actors/replication/losses/loss_journal.hpp"
 #include "actors/replication/multi_writer/conflicts/conflict_audit.hpp"
-#include "actors/replication/multi_writer/conflicts/conflict_history.hpp"
 #include "actors/replication/multi_writer/conflicts/log_salvage.hpp"
+#include "actors/replication/multi_writer/conflicts/unresolved_conflicts.hpp"
 
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -40,9 +36,6 @@ namespace understudy::multi_writer {
 
 class lost_write_tracker {
  public:
-  /// Conflicts on further records are counted as incomplete and are not tracked.
-  static constexpr std::size_t unresolved_max = 100'000;
-
   lost_write_tracker(node_actor& self, const group& replica_group, store& local_store,
                      const peer_table& peers);
 
@@ -68,24 +61,10 @@ class lost_write_tracker {
   const log_salvage& salvage() const { return salvage_; }
 
  private:
-  struct unresolved_conflict {
-    conflict_history history;
-    log_index next_index;  ///< The first log record that has not been searched for writes.
-    bool in_scan = false;  ///< True if the running scan collects the record's writes.
-    bool updated_during_scan = false;
-    std::optional<crdt::dot> winner;  ///< The record's winner when the running scan started.
-    /// The entries whose increments and renewals are collected: those from before the latest
-    /// conflict. With the later ones too, the conflict of a busy counter would never be resolved.
-    crdt::version_vector noted;
-    log_index first_unnoted;  ///< The first log record of which a scan has left some out.
-  };
   struct log_scan {
     log_index next;
     log_index last;
     std::optional<conflict_audit> audit = {};
-    std::size_t history_bytes = 0;  ///< The size of all histories except that of `overdrawing`.
-    const unresolved_conflict* overdrawing = nullptr;  ///< See charge_or_postpone().
-    bool has_postponed = false;
   };
   /// Schedules the rewrites of one file.
   struct file_schedule {
@@ -94,25 +73,15 @@ class lost_write_tracker {
   };
   using journal_callback = log_salvage::journal_callback;
 
-  unresolved_conflict* track(const std::string& key, bool from_log_start);
-  void rewind(unresolved_conflict& conflict) const;
-  void skip_compacted_entries(unresolved_conflict& conflict) const;
-  crdt::dot observe_siblings(std::string_view key, conflict_history& history) const;
+  void track(const std::string& key, bool from_log_start);
   void update_stable_vector();
   void request_audit();
   void start_scan_if_due();
   void start_scan();
   void resume_scan();
   void scan_record(const log_entry& record);
-  void collect_writes(const crdt::entry& source, log_index index);
-  std::vector<std::string> select_notes(unresolved_conflict& conflict, const crdt::entry& source,
-                                        const crdt::change& change, log_index index) const;
-  void charge_or_postpone(unresolved_conflict& conflict, std::size_t added_bytes);
   void finish_scan();
-  void decide_conflicts(log_index scanned_to);
   void report_incomplete(const std::string& records) const;
-  loss make_loss(const concurrent_write& lost, std::vector<std::string> keys,
-                 std::string reason) const;
   void on_unsalvageable_entry(const crdt::entry& lost, const char* reason);
   void journal(std::vector<loss> lost, journal_callback callback);
   void journal_decided_losses();
@@ -125,21 +94,17 @@ class lost_write_tracker {
   const group& group_;
   store& store_;
   const peer_table& peers_;
-  /// Limits all histories together, and separately the one that overdraws this limit. The further
-  /// writes of that history are collected without their requests.
-  const std::size_t history_bytes_max_;
   log_salvage salvage_;
   std::vector<loss> unsalvageable_;  ///< Reported by the salvage, and not yet journaled.
 
-  std::map<std::string, unresolved_conflict, std::less<>> unresolved_;
   /// Covers the writes whose conflicts are decided and whose losses are in the journal.
   crdt::version_vector resolved_vector_;
+  unresolved_conflicts unresolved_;
   crdt::version_vector stable_vector_;  ///< The most recent known stable vector.
   log_index stable_index_;              ///< The log entries up to this index are stable.
   log_index log_start_;                 ///< The log's first index at the previous tick.
   /// True if, at the previous tick, the log lacked entries that `resolved_vector_` does not cover.
   bool lacks_undecided_entries_ = false;
-  std::size_t incomplete_count_ = 0;  ///< Records to report in the next event.
 
   std::optional<log_scan> scan_;
   log_index audit_from_;                  ///< Where the next audit starts. None if no audit is due.

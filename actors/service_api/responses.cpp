@@ -1,11 +1,11 @@
 #include "actors/service_api/responses.hpp"
 
 #include "runtime/core/calls/outcome.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <capnp/schema.h>
 
 #include <algorithm>
-#include <charconv>
 
 namespace understudy {
 
@@ -28,13 +28,7 @@ std::string format_etag(std::uint64_t digest) {
 std::optional<std::uint64_t> parse_etag(std::string_view text) {
   const bool is_quoted = text.size() >= 3 && text.front() == '"' && text.back() == '"';
   if (!is_quoted) return std::nullopt;
-
-  // The number must fill the whole space between the quotes.
-  const char* closing_quote = &text.back();
-  std::uint64_t digest = 0;
-  const auto [end, error] = std::from_chars(text.data() + 1, closing_quote, digest);
-  if (error != std::errc{} || end != closing_quote) return std::nullopt;
-  return digest;
+  return parse_number<std::uint64_t>(text.substr(1, text.size() - 2));
 }
 
 http_response no_caller_response() {

@@ -9,13 +9,13 @@
 #include "actors/client/gateway.hpp"
 #include "actors/service_api/responses.hpp"
 #include "runtime/core/json/json.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <capnp/dynamic.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
 namespace understudy {
@@ -91,13 +91,6 @@ http_response no_route_response(const std::vector<route>& routes, const http_req
                                                        fmt::join(similar, ", ")));
 }
 
-std::optional<std::uint64_t> parse_decimal(std::string_view text) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  if (error != std::errc{} || end != text.end()) return std::nullopt;
-  return number;
-}
-
 status check_query_value(const query_parameter& declared, const std::string& value) {
   using kind = query_parameter::kind;
   if (value.empty())
@@ -105,7 +98,7 @@ status check_query_value(const query_parameter& declared, const std::string& val
   if (declared.type == kind::boolean && value != "true" && value != "false")
     return failure{errc::invalid_input, "must be true or false"};
   if (declared.type != kind::number) return done{};
-  const auto number = parse_decimal(value);
+  const auto number = parse_number<std::uint64_t>(value);
   if (!number || *number < declared.min || *number > declared.max)
     return failure{errc::invalid_input,
                    fmt::format("must be a number from {} to {}", declared.min, declared.max)};
@@ -261,7 +254,7 @@ std::string routed_request::text(const char* parameter) const {
 }
 
 std::uint64_t routed_request::number(const char* parameter, std::uint64_t fallback) const {
-  return parse_decimal(text(parameter)).value_or(fallback);
+  return parse_number<std::uint64_t>(text(parameter)).value_or(fallback);
 }
 
 void serve_route(const std::vector<route>& routes, const node_ptr& node, http_request request,

@@ -11,10 +11,10 @@
 #include "actors/service_api/responses.hpp"
 #include "runtime/core/calls/temporary_key.hpp"
 #include "runtime/core/config/patterns.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/core/users/idempotency_key.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 namespace understudy {
 
@@ -33,10 +33,8 @@ status read_retry_headers(const http_request& request, const http_access& access
   }
 
   if (const auto header = headers.find("Understudy-Retry-Age"); header != headers.end()) {
-    const auto* end = header->second.data() + header->second.size();
-    const auto parsed = std::from_chars(header->second.data(), end, options.retry_age_ms);
-    // A number that is out of range leaves the age at 0.
-    if (parsed.ptr != end || options.retry_age_ms == 0)
+    options.retry_age_ms = parse_number<std::uint32_t>(header->second).value_or(0);
+    if (options.retry_age_ms == 0)
       return failure{errc::invalid_input,
                      "Understudy-Retry-Age: must be from 1 to 4294967295 milliseconds"};
     if (options.idempotency_key == 0)

@@ -3,9 +3,8 @@
 #include <understudy/record.hpp>
 
 #include "runtime/core/calls/read_policy.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/core/transport/capnp_body.hpp"
-
-#include <charconv>
 
 #include "messages/http.capnp.h"
 
@@ -22,14 +21,14 @@ bool reports_absent_entity(const http_response& response) {
          !body.getExists();
 }
 
-/// Parses the number that starts at `offset` in the header `name`. Returns false if there is none.
+/// Returns the number that starts at `offset` in the header `name`, or nullopt.
 template <class Number>
-bool read_number_header(const http_headers& headers, const char* name, std::size_t offset,
-                        Number& value) {
+std::optional<Number> number_in_header(const http_headers& headers, const char* name,
+                                       std::size_t offset) {
   const auto header = headers.find(name);
-  if (header == headers.end() || header->second.size() <= offset) return false;
-  const auto& text = header->second;
-  return std::from_chars(text.data() + offset, text.data() + text.size(), value).ec == std::errc{};
+  if (header == headers.end() || header->second.size() <= offset) return std::nullopt;
+  auto digits = std::string_view{header->second}.substr(offset);
+  return take_number<Number>(digits);
 }
 
 /// Copies the position, the staleness and the version of a reply from `headers` to `out`.
@@ -41,10 +40,10 @@ void read_reply_headers(const http_headers& headers, call_outcome& out) {
     out.session_token = std::move(token.min_vector);
   }
 
-  std::uint32_t age_ms = 0;
-  if (read_number_header(headers, "Understudy-Age-Ms", 0, age_ms))
-    out.age = std::chrono::milliseconds{age_ms};
-  read_number_header(headers, "ETag", 1, out.etag);  // The offset skips the opening quote.
+  if (const auto age_ms = number_in_header<std::uint32_t>(headers, "Understudy-Age-Ms", 0))
+    out.age = std::chrono::milliseconds{*age_ms};
+  // The offset skips the opening quote.
+  out.etag = number_in_header<std::uint64_t>(headers, "ETag", 1).value_or(out.etag);
 }
 
 /// Returns the reason that `body` names, or `fallback` if this version does not know the name.

@@ -2,12 +2,12 @@
 
 #include "runtime/core/records/key_range.hpp"
 #include "runtime/core/records/record_kinds.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 namespace understudy::entities {
 
@@ -31,14 +31,6 @@ std::string_view take_component(std::string_view& text) {
   const auto component = text.substr(0, text.find('/'));
   text.remove_prefix(std::min(text.size(), component.size() + 1));
   return component;
-}
-
-/// Returns the decimal number at the start of `text`, or 0 if there is none.
-template <class Number>
-Number leading_number(std::string_view text) {
-  Number number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
 }
 
 }  // namespace

@@ -9,11 +9,11 @@
 // the information.
 #include "runtime/storage/quarantine.hpp"
 
+#include "runtime/core/strings.hpp"
 #include "runtime/storage/log/log_files.hpp"
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <optional>
 #include <set>
 
@@ -46,8 +46,7 @@ std::optional<std::uint64_t> quarantine_number_of(std::string_view name) {
   if (rest.empty()) return 1;  // The first quarantine has no number.
 
   // Accept only what quarantine::path() produces, and no name that an operator has made up.
-  std::uint64_t number = 0;
-  std::from_chars(rest.data() + 1, rest.data() + rest.size(), number);
+  const auto number = leading_number<std::uint64_t>(rest.substr(1));
   if (number <= 1 || rest != "-" + std::to_string(number)) return std::nullopt;
   return number;
 }

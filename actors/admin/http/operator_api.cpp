@@ -20,13 +20,13 @@
 #include "runtime/caf/post.hpp"
 #include "runtime/core/backoff.hpp"
 #include "runtime/core/json/json.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/node/crashes/parking.hpp"
 
 #include <capnp/dynamic.h>
 #include <fmt/format.h>
 #include <kj/encoding.h>
 
-#include <charconv>
 #include <numeric>
 #include <utility>
 
@@ -115,17 +115,14 @@ class partition_round : public std::enable_shared_from_this<partition_round> {
   /// taken its time. Throws `rejected` for an invalid cursor.
   void ask_for_page(std::string_view cursor, std::uint32_t limit) {
     // A cursor is PLACE-HEX: the partition at which to continue, and that partition's own cursor.
-    const auto dash = std::min(cursor.find('-'), cursor.size());
-    const auto digits = cursor.substr(std::min(dash + 1, cursor.size()));
-    const auto inner = kj::decodeHex({digits.data(), digits.size()});
-    std::size_t place = 0;
-    if (!cursor.empty()) {
-      const char* place_end = cursor.data() + dash;
-      const auto parsed = std::from_chars(cursor.data(), place_end, place);
-      const bool has_place = dash != 0 && dash != cursor.size() && parsed.ptr == place_end;
-      if (!has_place || place >= places_.size() || inner.hadErrors)
-        throw rejected{"cursor: must be the cursor of the previous page"};
-    }
+    auto rest = cursor;
+    const auto place = take_number<std::size_t>(rest).value_or(0);
+    const bool has_place = rest != cursor && rest.starts_with('-');
+    if (has_place) rest.remove_prefix(1);
+    const auto inner = kj::decodeHex({rest.data(), rest.size()});
+    const bool is_valid = has_place && place < places_.size() && !inner.hadErrors;
+    if (!cursor.empty() && !is_valid)
+      throw rejected{"cursor: must be the cursor of the previous page"};
 
     deadline_ = node_->ports.clock->now() + page_time_max;
     continue_page(place, {inner.begin(), inner.end()}, limit);
@@ -565,9 +562,9 @@ class operator_call {
     // A type that the program no longer has can be named only by its id.
     constexpr std::string_view id_prefix = "@0x";
     if (name.starts_with(id_prefix)) {
-      const char* end = name.data() + name.size();
-      const auto parsed = std::from_chars(name.data() + id_prefix.size(), end, id, 16);
-      if (parsed.ptr == end && id != 0) return id;
+      auto digits = std::string_view{name}.substr(id_prefix.size());
+      id = take_number<std::uint64_t, 16>(digits).value_or(0);
+      if (digits.empty() && id != 0) return id;
     }
 
     // The receiver's own handler wins over the first type with this name elsewhere.

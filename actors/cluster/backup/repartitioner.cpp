@@ -13,12 +13,12 @@
 #include "actors/entity/work/outbox.hpp"
 #include "actors/entity/work/stored_work.hpp"
 #include "runtime/core/records/key_hash.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 namespace understudy::backup {
 
@@ -40,13 +40,6 @@ failure unknown_record_error(const std::string& service, std::string_view key) {
           fmt::format("this version cannot move the record {} of {} to another partition; use the "
                       "version that has written the backup",
                       quote_key(key), service)};
-}
-
-/// Parses the digits at the start of `text`. Returns 0 if there are none.
-std::uint64_t number_at_start(std::string_view text, int base) {
-  std::uint64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number, base);
-  return number;
 }
 
 /// Calls `visit(key, value)` for the records of a block, until a call fails.
@@ -319,7 +312,8 @@ status repartitioner::rewrite_record(const hidden_record& record, const record_s
       return record.move(sink, record.home_of(stored_message(record.value)->getReceiver()));
     case section::row: {
       // A row's name starts with the id of its table.
-      const auto table = number_at_start(name.substr(0, entities::sortable_hex(0).size()), 16);
+      const auto table =
+          leading_number<std::uint64_t, 16>(name.substr(0, entities::sortable_hex(0).size()));
       return record.move(sink, find_home(record, &partition_survey::tables, table));
     }
     case section::dead: {

@@ -1,5 +1,6 @@
 #include "actors/cluster/partitions/replica_directory.hpp"
 
+#include "runtime/core/strings.hpp"
 #include "runtime/storage/log/log_files.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 #include "runtime/storage/quarantine.hpp"
@@ -115,7 +116,8 @@ result<directory_state> inspect_replica_directory(disk& storage, const std::stri
     state.is_deleting |= name == deletion_mark;
     if (name.starts_with(since_prefix))
       state.since =
-          std::max(state.since, parse_hexadecimal(name.substr(since_prefix.size())).value_or(1));
+          std::max(state.since,
+                   parse_number<std::uint64_t, 16>(name.substr(since_prefix.size())).value_or(1));
   }
   return state;
 }

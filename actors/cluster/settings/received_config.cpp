@@ -12,10 +12,10 @@
 #include "runtime/config_file/setting_table.hpp"
 #include "runtime/core/config/file_paths.hpp"
 #include "runtime/core/config/toml_file.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 namespace understudy {
 
@@ -29,14 +29,12 @@ const auto& received_file = *new std::string{"the cluster's settings"};
 toml::table own_node_table(const own_settings& own) {
   toml::table table{{"name", own.name}};
   for (const auto& [key, text] : own.keys) {
-    std::int64_t number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    const auto number = parse_number<std::int64_t>(text);
     const auto* row = find_setting("node." + key);
     const bool takes_number =
         row != nullptr && (row->type == setting_type::integer || row->type == setting_type::size);
-    const bool is_number = error == std::errc{} && *end == '\0';
-    if (takes_number && is_number)
-      table.insert_or_assign(key, number);
+    if (takes_number && number)
+      table.insert_or_assign(key, *number);
     else
       table.insert_or_assign(key, text);
   }

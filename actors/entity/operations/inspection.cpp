@@ -12,13 +12,13 @@
 #include "actors/entity/flows/flow_record.hpp"
 #include "actors/entity/node_environment.hpp"
 #include "actors/entity/operations/procedures.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/service/key_scan.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 namespace understudy::entities {
 
@@ -51,11 +51,9 @@ constexpr std::array<std::pair<section, const char*>, 7> work_sections{
 
 /// Splits a cursor of the form `NUMBER TEXT`. An empty cursor gives 0 and an empty text.
 std::pair<std::uint32_t, std::string> split_cursor(capnp::Data::Reader cursor) {
-  const auto text = text_of(cursor);
-  std::uint32_t number = 0;
-  const auto* end = std::from_chars(text.data(), text.data() + text.size(), number).ptr;
-  const auto digits = static_cast<std::size_t>(end - text.data());
-  return {number, std::string{text.substr(std::min(text.size(), digits + 1))}};
+  auto text = text_of(cursor);
+  const auto number = take_number<std::uint32_t>(text).value_or(0);
+  return {number, std::string{text.substr(text.empty() ? 0 : 1)}};
 }
 
 /// Returns the cursor from which split_cursor() recovers `number` and `text`.

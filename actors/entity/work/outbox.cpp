@@ -18,12 +18,12 @@
 #include "actors/entity/work/stored_work.hpp"
 #include "runtime/core/calls/request_budget.hpp"
 #include "runtime/core/ensure.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/storage/state/records_digest.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 namespace understudy::entities {
 
@@ -377,12 +377,8 @@ void outbox::check_invariants(std::string_view channel) const {
 }
 
 std::optional<std::uint32_t> partition_of_dead_letter(std::string_view id) {
-  std::uint32_t partition = 0;
-  const auto* end = id.data() + id.size();
-  const auto [rest, error] = std::from_chars(id.data(), end, partition);
-  const bool is_valid = error == std::errc{} && rest != end && *rest == '-';
-  if (!is_valid) return std::nullopt;
-  return partition;
+  const auto partition = take_number<std::uint32_t>(id);
+  return id.starts_with('-') ? partition : std::nullopt;
 }
 
 }  // namespace understudy::entities

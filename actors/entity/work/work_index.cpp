@@ -13,10 +13,10 @@
 #include "actors/entity/flows/flow_record.hpp"
 #include "runtime/core/ensure.hpp"
 #include "runtime/core/records/key_hash.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/service/import_records.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <span>
 
 namespace understudy::entities {
@@ -366,8 +366,8 @@ void work_index::update_kept_message(partition_work& work, std::string_view name
 
   // Drop the old copy of the message, whose name is `CHANNEL/NUMBER`.
   const auto channel = name.substr(0, name.rfind('/'));
-  std::uint64_t number = 0;
-  std::from_chars(name.data() + channel.size() + 1, name.data() + name.size(), number);
+  const auto number =
+      leading_number<std::uint64_t>(name.substr(std::min(channel.size() + 1, name.size())));
   if (const auto kept = work.kept_messages.find(channel); kept != work.kept_messages.end()) {
     if (const auto old = kept->second.extract(number)) kept_bytes_ -= old.mapped().size();
     if (kept->second.empty()) work.kept_messages.erase(kept);

@@ -8,6 +8,7 @@
 #include "actors/replication/losses/loss_files.hpp"
 
 #include "runtime/core/bytes.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 
@@ -59,7 +60,7 @@ std::string path_of(const std::string& directory, std::uint64_t number, loss_fil
 std::optional<std::uint64_t> parse_file_number(std::string_view name, loss_file_kind kind) {
   constexpr std::size_t digits = 16;
   if (name.size() < digits || name.substr(digits) != suffix_of(kind)) return std::nullopt;
-  return parse_hexadecimal(name.substr(0, digits));
+  return parse_number<std::uint64_t, 16>(name.substr(0, digits));
 }
 
 std::string encode_file_header(const loss_file_header& header, const file& handle) {

@@ -1,8 +1,9 @@
 #include "apps/kv/commands/numbers.hpp"
 
+#include "runtime/core/strings.hpp"
+
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
@@ -12,10 +13,7 @@ namespace kv {
 std::optional<std::int64_t> parse_integer(std::string_view text) {
   const auto digits = text.substr(text.starts_with('-') ? 1 : 0);
   if (digits.empty() || (digits.front() == '0' && text.size() > 1)) return std::nullopt;
-  std::int64_t value = 0;
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc{} || end != text.data() + text.size()) return std::nullopt;
-  return value;
+  return understudy::parse_number<std::int64_t>(text);
 }
 
 std::optional<long double> parse_float(std::string_view text) {

@@ -1,8 +1,7 @@
 #include "apps/kv/resp/inline_words.hpp"
 
 #include "apps/kv/commands/numbers.hpp"
-
-#include <charconv>
+#include "runtime/core/strings.hpp"
 
 namespace kv {
 
@@ -60,10 +59,9 @@ bool inline_reader::read_quoted(char quote) {
 
 void inline_reader::read_escape() {
   if (position + 3 < line.size() && line[position + 1] == 'x') {
-    const char* digits = &line[position + 2];
-    unsigned char byte = 0;
-    if (std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2) {
-      put(static_cast<char>(byte));
+    const std::string_view digits{&line[position + 2], 2};
+    if (const auto byte = understudy::parse_number<unsigned char, 16>(digits)) {
+      put(static_cast<char>(*byte));
       position += 4;
       return;
     }

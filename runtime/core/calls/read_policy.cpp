@@ -1,8 +1,11 @@
 #include "runtime/core/calls/read_policy.hpp"
 
-#include <fmt/format.h>
+#include "messages/text.hpp"
+#include "runtime/core/strings.hpp"
 
-#include <charconv>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <kj/encoding.h>
 
 namespace understudy {
 
@@ -11,14 +14,6 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr duration staleness_max = 1h;
-
-/// Returns false unless all of `digits` is one number in `base`.
-template <class Number>
-bool parse_token_digits(std::string_view digits, Number& number, int base) {
-  const auto* last = digits.data() + digits.size();
-  const auto [end, error] = std::from_chars(digits.data(), last, number, base);
-  return error == std::errc{} && end == last;
-}
 
 }  // namespace
 
@@ -30,12 +25,9 @@ std::optional<read_policy> parse_read_policy(std::string_view text) {
   if (text == "local") return read_policy{.mode = read_policy::kind::local};
 
   // Anything else must be a staleness bound, such as "500ms" or "2s".
-  std::uint32_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc{}) return std::nullopt;
-  const std::string_view unit{end, static_cast<std::size_t>(text.data() + text.size() - end)};
-  if (unit != "ms" && unit != "s") return std::nullopt;
-  const duration bound = unit == "s" ? duration{number * 1s} : duration{number * 1ms};
+  const auto number = take_number<std::uint32_t>(text);
+  if (!number || (text != "ms" && text != "s")) return std::nullopt;
+  const duration bound = text == "s" ? duration{*number * 1s} : duration{*number * 1ms};
   if (bound > staleness_max) return std::nullopt;
   return read_policy{.mode = read_policy::kind::bounded, .staleness = bound};
 }
@@ -55,25 +47,20 @@ std::string to_string(const read_policy& policy) {
 std::string format_read_token(log_index index, std::string_view vector) {
   if (!index.is_none()) return to_string(index);
   if (vector.empty()) return {};
-  std::string text = "v";
-  for (const char each : vector) text += fmt::format("{:02x}", static_cast<unsigned char>(each));
-  return text;
+  return fmt::format("v{:02x}", fmt::join(data_of(vector), ""));
 }
 
 bool apply_read_token(std::string_view text, read_policy& policy) {
-  if (!text.starts_with('v')) return parse_token_digits(text, policy.min_index.value, 10);
+  if (const auto index = parse_number<std::uint64_t>(text)) {
+    policy.min_index = {*index};
+    return true;
+  }
 
   // A version vector has two hexadecimal digits for each of its bytes.
-  const auto digits = text.substr(1);
-  if (digits.empty() || digits.size() % 2 != 0) return false;
-  std::string vector;
-  for (std::size_t offset = 0; offset < digits.size(); offset += 2) {
-    unsigned char byte = 0;
-    if (!parse_token_digits(digits.substr(offset, 2), byte, 16)) return false;
-    vector += static_cast<char>(byte);
-  }
-  policy.min_vector = std::move(vector);
-  return true;
+  if (!text.starts_with('v') || text.size() == 1) return false;
+  const auto vector = kj::decodeHex({text.data() + 1, text.size() - 1});
+  if (!vector.hadErrors) policy.min_vector.assign(vector.begin(), vector.end());
+  return !vector.hadErrors;
 }
 
 }  // namespace understudy

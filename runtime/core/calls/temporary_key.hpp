@@ -7,8 +7,9 @@
 
 #include <understudy/options.hpp>
 
+#include "runtime/core/strings.hpp"
+
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cstdint>
 #include <string>
@@ -32,10 +33,8 @@ inline std::string make_temporary_key(std::chrono::milliseconds timeout, std::st
 inline std::uint16_t temporary_key_seconds(std::string_view key) {
   if (!key.starts_with(temporary_key_prefix)) return 0;
   key.remove_prefix(temporary_key_prefix.size());
-  std::uint16_t seconds = 0;
-  const auto* end = std::from_chars(key.data(), key.data() + key.size(), seconds).ptr;
-  const bool is_valid = end != key.data() + key.size() && *end == '-' &&
-                        seconds > temporary_key_margin.count() &&
+  const auto seconds = take_number<std::uint16_t>(key).value_or(0);
+  const bool is_valid = key.starts_with('-') && seconds > temporary_key_margin.count() &&
                         seconds <= (detail::call_timeout_max + temporary_key_margin).count();
   return is_valid ? seconds : 0;
 }

@@ -1,11 +1,11 @@
 #include <understudy/config.hpp>
 
 #include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <algorithm>
 #include <arpa/inet.h>
 #include <array>
-#include <charconv>
 
 namespace understudy {
 
@@ -74,11 +74,8 @@ result<endpoint> parse_endpoint(std::string_view text) {
   auto colon = text.rfind(':');
   if (colon == std::string_view::npos) return invalid_endpoint(text, "the port is missing");
   std::string host{text.substr(0, colon)};
-  auto digits = text.substr(colon + 1);
-  std::uint16_t port = 0;
-  auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
-  if (error != std::errc{} || end != digits.data() + digits.size() || port == 0)
-    return invalid_endpoint(text, "the port must be 1 to 65535");
+  const auto port = parse_number<std::uint16_t>(text.substr(colon + 1)).value_or(0);
+  if (port == 0) return invalid_endpoint(text, "the port must be 1 to 65535");
 
   // Endpoints are compared as text, so each host is brought into one canonical form.
   const bool is_in_brackets = host.size() > 2 && host.front() == '[' && host.back() == ']';

@@ -1,11 +1,12 @@
 #include "runtime/core/config/ip_prefix.hpp"
 
+#include "runtime/core/strings.hpp"
+
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <algorithm>
 #include <arpa/inet.h>
-#include <charconv>
 
 namespace understudy {
 
@@ -54,15 +55,11 @@ result<ip_prefix> parse_ip_prefix(std::string_view text) {
   // Without a prefix length, the address stands for one host.
   const unsigned length_max = parsed.v6 ? 128 : 32;
   parsed.length = length_max;
-  if (slash != std::string_view::npos) {
-    const auto digits = text.substr(slash + 1);
-    const auto* last = digits.data() + digits.size();
-    const auto [end, error] = std::from_chars(digits.data(), last, parsed.length);
-    const bool is_number = error == std::errc{} && end == last;
-    if (!is_number || parsed.length == 0 || parsed.length > length_max)
-      return invalid_prefix(
-          text, parsed.v6 ? "the prefix must be 1 to 128" : "the prefix must be 1 to 32");
-  }
+  if (slash != std::string_view::npos)
+    parsed.length = parse_number<unsigned>(text.substr(slash + 1)).value_or(0);
+  if (parsed.length == 0 || parsed.length > length_max)
+    return invalid_prefix(text,
+                          parsed.v6 ? "the prefix must be 1 to 128" : "the prefix must be 1 to 32");
 
   if (is_reserved(parsed))
     return invalid_prefix(text, "multicast, loopback and unspecified addresses are not allowed");

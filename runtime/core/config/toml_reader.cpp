@@ -1,9 +1,9 @@
 #include "runtime/core/config/toml_reader.hpp"
 
 #include "runtime/core/config/variables.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <numeric>
 
@@ -70,16 +70,14 @@ std::optional<std::uint64_t> parse_size(std::string_view text) {
                                                                   {"Gi", 1u << 30},
                                                                   {"T", 1'000'000'000'000},
                                                                   {"Ti", std::uint64_t{1} << 40}};
-  std::uint64_t count = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-  if (error != std::errc{}) return std::nullopt;
+  const auto count = take_number<std::uint64_t>(text);
+  if (!count) return std::nullopt;
 
   // What remains is the unit. A size that overflows is invalid.
-  text.remove_prefix(static_cast<std::size_t>(end - text.data()));
   if (text.starts_with(' ')) text.remove_prefix(1);
   if (text.ends_with('B')) text.remove_suffix(1);
   for (const auto& [unit, factor] : units)
-    if (unit == text && count <= UINT64_MAX / factor) return count * factor;
+    if (unit == text && *count <= UINT64_MAX / factor) return *count * factor;
   return std::nullopt;
 }
 

@@ -13,12 +13,12 @@
 #include "runtime/core/json/json_format.hpp"
 #include "runtime/core/printable.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <fmt/format.h>
 #include <kj/encoding.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <exception>
 #include <limits>
@@ -109,15 +109,6 @@ std::optional<schema_field> find_field(capnp::StructSchema schema, std::string_v
   for (const auto renamed : schema.getFields())
     if (json_format::name_of(renamed) == name) return renamed;
   return std::nullopt;
-}
-
-/// Returns nullopt unless all of `text` is one number that fits the type.
-template <class Number>
-std::optional<Number> parse_number(std::string_view text) {
-  Number number{};
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  if (error != std::errc{} || end != text.end()) return std::nullopt;
-  return number;
 }
 
 /// Builds a message from a json_document. A function that returns false has set the error.

@@ -1,12 +1,12 @@
 #include "runtime/core/json/json_document.hpp"
 
 #include "runtime/core/json/json.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <fmt/format.h>
 #include <nlohmann/json.hpp>
 
 #include <algorithm>
-#include <charconv>
 #include <vector>
 
 namespace understudy {
@@ -22,11 +22,10 @@ std::optional<std::int64_t> exact_integer_of(std::string_view text) {
   const auto mantissa = text.substr(0, text.find_first_of("eE"));
   if (mantissa.find_first_of("123456789") == mantissa.npos) return 0;
 
-  int exponent = 0;
-  if (mantissa.size() < text.size()) {
-    text.remove_prefix(text.find_first_not_of("eE+", mantissa.size()));
-    if (std::from_chars(text.begin(), text.end(), exponent).ec != std::errc{}) return std::nullopt;
-  }
+  std::optional<int> exponent = 0;
+  if (mantissa.size() < text.size())
+    exponent = parse_number<int>(text.substr(text.find_first_not_of("eE+", mantissa.size())));
+  if (!exponent) return std::nullopt;
 
   // Move the decimal point, which the parser spells as the locale does, behind the last digit that
   // is not 0. For example, 1.20e3 becomes 12 with two further zeros.
@@ -34,13 +33,10 @@ std::optional<std::int64_t> exact_integer_of(std::string_view text) {
   const auto point = std::min(digits.find_first_not_of("-0123456789"), digits.size());
   digits.erase(point, 1);
   digits.erase(digits.find_last_not_of('0') + 1);
-  const auto zeros = static_cast<std::int64_t>(point) - std::ssize(digits) + exponent;
+  const auto zeros = static_cast<std::int64_t>(point) - std::ssize(digits) + *exponent;
   if (zeros < 0 || zeros > std::numeric_limits<std::int64_t>::digits10) return std::nullopt;
   digits.append(static_cast<std::size_t>(zeros), '0');
-
-  std::int64_t number = 0;
-  const auto parsed = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-  return parsed.ec == std::errc{} ? std::optional{number} : std::nullopt;
+  return parse_number<std::int64_t>(digits);
 }
 
 }  // namespace

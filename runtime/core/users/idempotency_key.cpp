@@ -2,10 +2,10 @@
 
 #include <understudy/options.hpp>
 
+#include "runtime/core/strings.hpp"
 #include "runtime/core/users/user_table.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 namespace understudy {
 
@@ -24,12 +24,10 @@ std::uint64_t nonzero_hash(std::string_view text) {
 /// A number stands for itself, because the outside client sends its numeric keys as text.
 std::uint64_t idempotency_key(std::string_view text) {
   if (text.empty()) return 0;
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
 
   // A text with a leading zero is hashed, so that "07" and "7" stay different keys.
-  const bool is_number = error == std::errc{} && end == text.end() && text.front() != '0';
-  return is_number ? number : nonzero_hash(text);
+  const auto number = parse_number<std::uint64_t>(text);
+  return number && text.front() != '0' ? *number : nonzero_hash(text);
 }
 
 std::uint64_t idempotency_key_of(const std::string& user, const std::string& caller,

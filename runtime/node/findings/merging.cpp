@@ -1,11 +1,11 @@
 #include "runtime/node/findings/merging.hpp"
 
+#include "runtime/core/strings.hpp"
 #include "runtime/node/findings/cluster_findings.hpp"
 #include "runtime/node/findings/finding_code.hpp"
 #include "runtime/node/findings/notices.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 #include <utility>
 
@@ -24,10 +24,8 @@ class value_reader {
   template <class Number>
   Number number(std::size_t index) const {
     auto digits = text(index);
-    if (digits.starts_with('+')) digits.erase(0, 1);  // std::from_chars() accepts only a minus.
-    Number parsed = 0;
-    std::from_chars(digits.data(), digits.data() + digits.size(), parsed);
-    return parsed;
+    if (digits.starts_with('+')) digits.erase(0, 1);  // The parser accepts only a minus.
+    return leading_number<Number>(digits);
   }
 
   std::chrono::milliseconds millis(std::size_t index) const {

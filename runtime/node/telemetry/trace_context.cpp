@@ -2,23 +2,11 @@
 
 #include "runtime/core/bytes.hpp"
 #include "runtime/core/records/key_hash.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <fmt/format.h>
 
-#include <charconv>
-
 namespace understudy {
-
-namespace {
-
-/// Returns the value of up to 16 lowercase hexadecimal `digits`.
-std::uint64_t value_of_hex(std::string_view digits) {
-  std::uint64_t value = 0;
-  std::from_chars(digits.data(), digits.data() + digits.size(), value, 16);
-  return value;
-}
-
-}  // namespace
 
 trace_context trace_context::deeper() const {
   if (!*this || depth >= depth_max) return {};
@@ -79,11 +67,11 @@ std::optional<remote_parent> parse_traceparent(std::string_view text) {
 
   // An id of all zeros is invalid.
   const auto word_at = [text](std::size_t at) {
-    return value_of_hex(text.substr(at, word_digits));
+    return leading_number<std::uint64_t, 16>(text.substr(at, word_digits));
   };
   const trace_context parent{word_at(trace_at), word_at(trace_at + word_digits), word_at(span_at)};
   if (!parent || parent.span == 0) return std::nullopt;
-  const bool is_sampled = (value_of_hex(text.substr(flags_at, 2)) & 1) != 0;
+  const bool is_sampled = (leading_number<std::uint64_t, 16>(text.substr(flags_at, 2)) & 1) != 0;
   return remote_parent{parent, is_sampled};
 }
 

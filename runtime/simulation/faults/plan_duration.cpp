@@ -1,8 +1,9 @@
 #include "runtime/simulation/faults/plan_duration.hpp"
 
+#include "runtime/core/strings.hpp"
+
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstdint>
 
 namespace understudy {
@@ -30,10 +31,8 @@ std::optional<duration> parse_duration(std::string_view text) {
   __extension__ using wide = __int128;
 
   // Read the whole part.
-  std::uint64_t whole = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), whole);
-  if (error != std::errc{}) return std::nullopt;
-  text.remove_prefix(static_cast<std::size_t>(end - text.data()));
+  const auto whole = take_number<std::uint64_t>(text);
+  if (!whole) return std::nullopt;
 
   // Read the decimals. The number is then `whole + fraction / scale`.
   wide fraction = 0;
@@ -52,11 +51,11 @@ std::optional<duration> parse_duration(std::string_view text) {
   // The rest is the unit. Reject a huge number before the multiplication could overflow.
   constexpr std::int64_t ns_max = parsed_duration_max.count();
   const auto* suffix = std::ranges::find(units, text, &unit::name);
-  if (suffix == units.end() || whole > static_cast<std::uint64_t>(ns_max / suffix->ns))
+  if (suffix == units.end() || *whole > static_cast<std::uint64_t>(ns_max / suffix->ns))
     return std::nullopt;
 
   // The result must be a whole number of nanoseconds.
-  const auto scaled = (wide{whole} * scale + fraction) * suffix->ns;
+  const auto scaled = (wide{*whole} * scale + fraction) * suffix->ns;
   if (scaled % scale != 0 || scaled / scale > ns_max) return std::nullopt;
   return duration{static_cast<std::int64_t>(scaled / scale)};
 }

@@ -1,12 +1,12 @@
 #include "runtime/storage/log/segment_files.hpp"
 
+#include "runtime/core/strings.hpp"
 #include "runtime/storage/manifest.hpp"
 
 #include <fmt/format.h>
 #include <xxhash.h>
 
 #include <algorithm>
-#include <charconv>
 
 namespace understudy {
 namespace {
@@ -34,13 +34,6 @@ status preallocate(file& handle, std::uint64_t from, std::uint64_t to, prealloca
 
 }  // namespace
 
-std::optional<std::uint64_t> parse_hexadecimal(std::string_view text) {
-  std::uint64_t number = 0;
-  auto end = std::from_chars(text.data(), text.data() + text.size(), number, 16);
-  if (end.ec != std::errc{} || end.ptr != text.data() + text.size()) return std::nullopt;
-  return number;
-}
-
 std::string segment_name::text() const {
   return fmt::format("{:016x}-{:016x}{}", number, salt, suffix);
 }
@@ -56,8 +49,8 @@ std::optional<segment_name> segment_name::parse(std::string_view text) {
   if (text.size() != name_bytes) return std::nullopt;
   if (text[digits] != '-' || !text.ends_with(suffix)) return std::nullopt;
 
-  auto number = parse_hexadecimal(text.substr(0, digits));
-  auto salt = parse_hexadecimal(text.substr(digits + 1, digits));
+  auto number = parse_number<std::uint64_t, 16>(text.substr(0, digits));
+  auto salt = parse_number<std::uint64_t, 16>(text.substr(digits + 1, digits));
   if (!number || !salt || *number == 0) return std::nullopt;
   segment_name name{*number, *salt};
   if (name.text() != text) return std::nullopt;  // Rejects uppercase digits.

@@ -19,9 +19,6 @@
 
 namespace understudy {
 
-/// Parses a hexadecimal number. Returns nullopt unless the whole of `text` is such a number.
-std::optional<std::uint64_t> parse_hexadecimal(std::string_view text);
-
 /// The name of a segment file: "<number>-<salt>.log", with 16 hexadecimal digits for each part. The
 /// salt distinguishes files that had the same number at different times.
 struct segment_name {

@@ -3,6 +3,7 @@
 // footer agrees with the blocks. snapshot_format.hpp describes the format.
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
+#include "runtime/core/strings.hpp"
 #include "runtime/storage/log/segment_files.hpp"
 
 #include <fmt/format.h>
@@ -102,8 +103,9 @@ std::optional<snapshot_name> snapshot_name::parse(std::string_view text) {
   constexpr auto stem = 2 * snapshot_digits + 1;
   if (text.size() <= stem) return std::nullopt;
   const auto suffix = std::find(suffixes.begin(), suffixes.end(), text.substr(stem));
-  const auto index = parse_hexadecimal(text.substr(0, snapshot_digits));
-  const auto salt = parse_hexadecimal(text.substr(snapshot_digits + 1, snapshot_digits));
+  const auto index = parse_number<std::uint64_t, 16>(text.substr(0, snapshot_digits));
+  const auto salt =
+      parse_number<std::uint64_t, 16>(text.substr(snapshot_digits + 1, snapshot_digits));
   if (suffix == suffixes.end() || !index || !salt) return std::nullopt;
   snapshot_name name{{*index}, *salt, static_cast<snapshot_kind>(suffix - suffixes.begin())};
 

@@ -1,6 +1,6 @@
 #include "runtime/storage/state/state_engine.hpp"
 
-#include "runtime/storage/log/segment_files.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/storage/state/memory_state.hpp"
 
 #include <fmt/format.h>
@@ -54,7 +54,7 @@ result<std::vector<std::uint64_t>> list_states(const state_location& location) {
   if (!names) return names.error();
   std::vector<std::uint64_t> numbers;
   for (const auto& name : *names)
-    if (const auto number = parse_hexadecimal(name)) numbers.push_back(*number);
+    if (const auto number = parse_number<std::uint64_t, 16>(name)) numbers.push_back(*number);
   return numbers;
 }
 

@@ -9,6 +9,7 @@
 #include "actors/failover/active_active/dns/zone_actor.hpp"
 
 #include "actors/replication/replica/replica_interface.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/node/cluster/node_contact.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/notices.hpp"
@@ -18,7 +19,6 @@
 #include <caf/actor_system.hpp>
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "messages/health.capnp.h"
@@ -76,9 +76,7 @@ constexpr auto serial_path = "zone-serial";
 std::uint32_t load_serial(disk& from) {
   constexpr std::size_t file_bytes_max = 16;
   auto text = read_whole_file(from, serial_path, file_bytes_max);
-  std::uint32_t serial = 0;
-  if (text) std::from_chars(text->data(), text->data() + text->size(), serial);
-  return serial;
+  return text ? leading_number<std::uint32_t>(*text) : 0;
 }
 
 zone_actor::zone_actor(caf::actor_config& config, node_ptr context, zone_actor_setup setup)

@@ -11,6 +11,7 @@
 
 #include "runtime/live/net/tls/certificate_authority.hpp"
 
+#include "runtime/core/strings.hpp"
 #include "runtime/core/transport/posix_error.hpp"
 #include "runtime/core/transport/socket.hpp"
 #include "runtime/live/posix/atomic_file.hpp"
@@ -24,7 +25,6 @@
 #include <algorithm>
 #include <arpa/inet.h>
 #include <array>
-#include <charconv>
 #include <ctime>
 #include <fcntl.h>
 #include <filesystem>
@@ -230,14 +230,8 @@ result<std::string> name_constraint_for(const std::string& permitted) {
   // An address without a prefix length is a network of one host.
   const int width = family == AF_INET ? 32 : 128;
   int bits = width;
-  bool is_network = is_address;
-  if (is_address && has_prefix_length) {
-    const auto* end = permitted.data() + permitted.size();
-    const auto [rest, error] = std::from_chars(&permitted[slash + 1], end, bits);
-    const bool is_number = error == std::errc{} && rest == end;
-    is_network = is_number && bits >= 0 && bits <= width;
-  }
-  if (!is_network)
+  if (has_prefix_length) bits = parse_number<int>(permitted.substr(slash + 1)).value_or(-1);
+  if (!is_address || bits < 0 || bits > width)
     return failure{errc::invalid_input,
                    "\"" + permitted + "\" is not a DNS name or a network such as 10.0.0.0/8"};
 

@@ -1,8 +1,8 @@
 // Parses one line of a Porcupine history into an event. Supports the subset of EDN that such
 // histories use: maps, keywords, integers, strings, nil and vectors.
+#include "runtime/core/strings.hpp"
 #include "runtime/simulation/checkers/history/event_format.hpp"
 
-#include <charconv>
 #include <map>
 #include <string_view>
 
@@ -66,10 +66,9 @@ class edn_parser {
     }
 
     // Anything else must be an integer, with no characters left over.
-    std::int64_t number = 0;
-    const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
-    out = number;
-    return error == std::errc{} && end == word.data() + word.size() && !word.empty();
+    const auto number = parse_number<std::int64_t>(word);
+    if (number) out = *number;
+    return number.has_value();
   }
   /// Returns the character that a backslash followed by `escape` stands for.
   static char unescape(char escape) {

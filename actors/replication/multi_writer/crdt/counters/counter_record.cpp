@@ -3,9 +3,9 @@
 #include <understudy/record.hpp>
 
 #include "actors/replication/multi_writer/crdt/lww_fields.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <algorithm>
-#include <charconv>
 
 namespace understudy::crdt {
 namespace {
@@ -20,11 +20,8 @@ std::optional<std::int64_t> counter_value(const capnp::DynamicValue::Reader& cou
   if (text.size() == 0) return 0;
 
   // Only the canonical form is a counter. "007" would otherwise turn into "7" by adding 0.
-  std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  if (error != std::errc{} || end != text.end()) return std::nullopt;
-  const auto printed = std::to_string(number);
-  return std::ranges::equal(printed, text) ? std::optional{number} : std::nullopt;
+  const auto number = parse_number<std::int64_t>({text.begin(), text.size()});
+  return number && std::ranges::equal(std::to_string(*number), text) ? number : std::nullopt;
 }
 
 void set_counter_value(std::int64_t number, capnp::StructSchema::Field counter,

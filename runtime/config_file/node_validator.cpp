@@ -1,6 +1,7 @@
 #include "runtime/config_file/node_validator.hpp"
 
 #include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <algorithm>
 #include <filesystem>
@@ -65,8 +66,7 @@ void node_validator::add_certificate(const toml_reader& from, const node_config&
   if (!from.has("certificate_name")) return;
   if (!uses_tls) from.fail("certificate_name", "requires tls; set that or remove this key");
   const auto& name = node.certificate_name;
-  if (name.empty() || name.front() == '.' ||
-      name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-.") != std::string::npos)
+  if (name.starts_with('.') || !is_plain_name(name, "-."))
     from.fail("certificate_name", "\"" + name + "\" is not a DNS name in lower case");
   if (const auto [it, added] = certificate_names_.emplace(name, node.name); !added)
     from.fail("certificate_name",
@@ -116,8 +116,7 @@ void node_validator::add_data_directory(const toml_reader& from, const node_conf
 }
 
 bool is_valid_node_name(std::string_view name) {
-  return !name.empty() && name.size() <= 63 &&
-         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") == std::string_view::npos;
+  return name.size() <= 63 && is_plain_name(name, "-");
 }
 
 }  // namespace understudy

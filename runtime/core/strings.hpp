@@ -1,12 +1,42 @@
 #pragma once
 /// Parses, compares and joins text. Unlike <cctype> and strtol(), nothing depends on the locale.
 
+#include <algorithm>
 #include <charconv>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <type_traits>
 
 namespace understudy {
+
+constexpr char ascii_lower(char c) {
+  return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+}
+constexpr bool is_ascii_digit(char c) {
+  return c >= '0' && c <= '9';
+}
+constexpr bool is_ascii_alnum(char c) {
+  return is_ascii_digit(c) || (ascii_lower(c) >= 'a' && ascii_lower(c) <= 'z');
+}
+
+/// Returns true if `name` is not empty, and consists of a-z, 0-9 and `punctuation`.
+inline bool is_plain_name(std::string_view name, std::string_view punctuation) {
+  return !name.empty() && std::ranges::all_of(name, [punctuation](char c) {
+    return (c >= 'a' && c <= 'z') || is_ascii_digit(c) ||
+           punctuation.find(c) != std::string_view::npos;
+  });
+}
+
+inline std::string to_lower(std::string_view text) {
+  std::string lower{text};
+  for (auto& c : lower) c = ascii_lower(c);
+  return lower;
+}
+
+inline bool equals_ignoring_case(std::string_view a, std::string_view b) {
+  return std::ranges::equal(a, b, [](char x, char y) { return ascii_lower(x) == ascii_lower(y); });
+}
 
 /// Removes the number at the start of `text`, and returns it. Returns nullopt if there is none, or
 /// if it does not fit the type. As in std::from_chars(), a number has no space, '+' or "0x".

@@ -1,6 +1,7 @@
 // Fuzz target for the parser of HTTP requests. The requests that pass, and the first
 // rejection, must not depend on how the input is split into reads. Each request that passes must
 // end where a naive proxy would end it. The first byte sets the read size.
+#include "runtime/core/strings.hpp"
 #include "runtime/live/net/http/request_parser.hpp"
 
 #include <cstdint>

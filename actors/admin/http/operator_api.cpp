@@ -412,10 +412,7 @@ class operator_call {
 
     // Check the id, which names the broadcast, and the message itself.
     const auto id = call_.text("id");
-    const bool is_valid_id =
-        !id.empty() && id.size() <= broadcast_id_bytes_max &&
-        id.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") == id.npos;
-    if (!is_valid_id)
+    if (id.size() > broadcast_id_bytes_max || !is_plain_name(id, "-_"))
       throw rejected{"id: must have 1 to 64 lowercase letters, digits, '-' and '_'"};
     capnp::MallocMessageBuilder body;
     auto fields = body.initRoot<capnp::DynamicStruct>(handler->request);

@@ -3,9 +3,9 @@
 /// chosen the key, so an unquoted `x$(rm *)` would run on the operator's machine.
 
 #include "runtime/core/printable.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <string>
 #include <string_view>
 
@@ -13,8 +13,8 @@ namespace understudy {
 
 /// Returns " --key KEY" with the quotes that the key needs, or an empty string for an empty key.
 inline std::string key_option(std::string_view key) {
-  const auto is_plain = [](unsigned char c) {
-    return (c < 0x80 && std::isalnum(c) != 0) || c == ':' || c == '_' || c == '-' || c == '.';
+  const auto is_plain = [](char c) {
+    return is_ascii_alnum(c) || c == ':' || c == '_' || c == '-' || c == '.';
   };
   if (key.empty()) return {};
   if (key.front() != '-' && std::ranges::all_of(key, is_plain)) return " --key " + std::string{key};

@@ -18,6 +18,7 @@
 #include "runtime/config_file/node_validator.hpp"
 #include "runtime/config_file/shared_settings.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/core/transport/tls_credentials.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
@@ -139,10 +140,8 @@ void put_node(cluster_view& view, const peer& node, unsigned priority) {
   if (priority > default_priority) view.priorities[node.id] = priority;
 }
 
-std::string lower_case_host(std::string host) {
-  for (auto& c : host)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return without_final_dot(host);
+std::string lower_case_host(const std::string& host) {
+  return without_final_dot(to_lower(host));
 }
 
 /// Returns the hosts that the cluster may sign for `node`. A browser that trusts the root would

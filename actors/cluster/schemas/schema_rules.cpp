@@ -11,11 +11,12 @@
 
 #include "actors/cluster/schemas/schema_rules.hpp"
 
+#include "runtime/core/strings.hpp"
+
 #include <fmt/format.h>
 #include <xxhash.h>
 
 #include <algorithm>
-#include <cctype>
 #include <deque>
 #include <set>
 
@@ -104,10 +105,7 @@ bool undoes_replacement(const type_layout& before, const type_layout& after, std
                         std::uint16_t to) {
   if (!is_replacement(after, before, to, from)) return false;
   const auto lowercase_name = [to](const type_layout& type) {
-    std::string name{ungrouped_name(type.fields.at(to))};
-    for (auto& each : name)
-      each = static_cast<char>(std::tolower(static_cast<unsigned char>(each)));
-    return name;
+    return to_lower(ungrouped_name(type.fields.at(to)));
   };
   return lowercase_name(before).find(lowercase_name(after)) != std::string::npos;
 }

@@ -2,8 +2,7 @@
 
 #include "actors/entity/entity_host.hpp"
 #include "actors/entity/work/work_spans.hpp"
-
-#include <strings.h>
+#include "runtime/core/strings.hpp"
 
 #include <algorithm>
 
@@ -66,7 +65,7 @@ http::response attempt_trace::exchange(const http::request& request, std::stop_t
   // The header lets the server continue the trace. One that the effect has set itself stays.
   auto outgoing = request;
   const bool has_traceparent = std::ranges::any_of(outgoing.headers, [](const auto& header) {
-    return ::strcasecmp(header.first.c_str(), "traceparent") == 0;
+    return equals_ignoring_case(header.first, "traceparent");
   });
   if (!has_traceparent) outgoing.headers["traceparent"] = traced.traceparent();
 

@@ -3,11 +3,10 @@
 #include <understudy/service.hpp>
 
 #include "runtime/core/printable.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <fmt/format.h>
-#include <strings.h>
 
-#include <locale>
 #include <string_view>
 
 namespace understudy::entities {
@@ -25,15 +24,14 @@ bool is_safe_method(std::string_view method) {
 std::string origin_of_url(std::string_view url) {
   const bool is_secure = url.starts_with("https:");
   const std::string_view default_port = is_secure ? ":443" : ":80";
-  auto host = host_of_url(url);
-  for (auto& each : host) each = std::tolower(each, std::locale::classic());
+  auto host = to_lower(host_of_url(url));
   if (host.ends_with(default_port)) host.resize(host.size() - default_port.size());
   return (is_secure ? "https://" : "http://") + host;
 }
 
 std::string idempotency_key_in(const http::request& request) {
   for (const auto& [name, value] : request.headers)
-    if (::strcasecmp(name.c_str(), "Idempotency-Key") == 0) return value;
+    if (equals_ignoring_case(name, "Idempotency-Key")) return value;
   return {};
 }
 

@@ -4,9 +4,8 @@
 
 #include "actors/entity/work/attempt_writes.hpp"
 #include "runtime/core/printable.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/ports/http_transport.hpp"
-
-#include <strings.h>
 
 #include <algorithm>
 #include <ctime>
@@ -32,7 +31,7 @@ bool is_http_token(std::string_view text) {
 
 bool has_header(const request& outgoing, const char* name) {
   return std::ranges::any_of(outgoing.headers, [name](const auto& each) {
-    return ::strcasecmp(each.first.c_str(), name) == 0;
+    return equals_ignoring_case(each.first, name);
   });
 }
 
@@ -89,10 +88,7 @@ std::chrono::seconds requested_delay(std::map<std::string, std::string> headers,
 /// Turns the names of the headers to lowercase, and joins the values of equal names.
 void normalize_headers(response& received) {
   for (const auto& [name, value] : std::exchange(received.headers, {})) {
-    auto lowercase = name;
-    for (auto& c : lowercase)
-      if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    auto& joined = received.headers[lowercase];
+    auto& joined = received.headers[to_lower(name)];
     joined += (joined.empty() ? "" : ", ") + value;
   }
 }

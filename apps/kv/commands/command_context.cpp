@@ -7,22 +7,6 @@
 
 namespace kv {
 
-bool equals_ignore_case(std::string_view word, std::string_view upper) {
-  if (word.size() != upper.size()) return false;
-  for (std::size_t i = 0; i < word.size(); ++i) {
-    const char c = word[i];
-    if ((c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c) != upper[i]) return false;
-  }
-  return true;
-}
-
-std::string to_lower(std::string_view word) {
-  std::string result{word};
-  for (auto& c : result)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return result;
-}
-
 understudy::status check_database(std::string_view argument) {
   const auto invalid = [](const char* reply) {
     return understudy::failure{understudy::errc::invalid_input, reply};

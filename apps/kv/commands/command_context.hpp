@@ -9,6 +9,7 @@
 #include <understudy/record.hpp>
 
 #include "apps/kv/commands/commands.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <cstring>
 #include <optional>
@@ -16,6 +17,9 @@
 #include "apps/kv/kv.capnp.h"
 
 namespace kv {
+
+using understudy::equals_ignoring_case;
+using understudy::to_lower;
 
 namespace text {
 inline constexpr char syntax[] = "ERR syntax error";
@@ -38,10 +42,6 @@ inline capnp::Data::Reader as_data(std::string_view bytes) {
   return {reinterpret_cast<const capnp::byte*>(bytes.data()), bytes.size()};
 }
 
-/// Compares `word` with `upper`, ignoring the case of ASCII letters. `upper` must be in upper case.
-bool equals_ignore_case(std::string_view word, std::string_view upper);
-/// Converts the ASCII letters of `word` to lower case.
-std::string to_lower(std::string_view word);
 /// Fails with the text of the error reply unless `argument` is 0, the only database.
 understudy::status check_database(std::string_view argument);
 
@@ -63,8 +63,8 @@ struct command_context {
 
   unsigned argument_count() const { return arguments.size(); }
   std::string_view argument(unsigned i) const { return as_text(arguments[i]); }
-  bool is_option(unsigned i, std::string_view upper) const {
-    return equals_ignore_case(argument(i), upper);
+  bool is_option(unsigned i, std::string_view option) const {
+    return equals_ignoring_case(argument(i), option);
   }
 
   /// Returns the record for `key`, or null if the key is absent or expired.

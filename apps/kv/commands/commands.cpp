@@ -154,7 +154,7 @@ std::string_view find_option(argument_list args, std::span<const std::string_vie
   constexpr unsigned first_option = 3;  // Follows the name and two arguments, as in SET key value.
   for (unsigned i = first_option; i < args.size(); ++i)
     for (const auto each : wanted)
-      if (!each.empty() && equals_ignore_case(as_text(args[i]), each)) return each;
+      if (!each.empty() && equals_ignoring_case(as_text(args[i]), each)) return each;
   return {};
 }
 
@@ -292,7 +292,7 @@ understudy::request_class classify_command(Command::Reader request) {
 bool is_scripting_command(std::string_view name) {
   constexpr std::string_view names[] = {"EVAL",   "EVAL_RO", "EVALSHA",  "EVALSHA_RO",
                                         "SCRIPT", "FCALL",   "FCALL_RO", "FUNCTION"};
-  return std::ranges::any_of(names, [&](auto each) { return equals_ignore_case(name, each); });
+  return std::ranges::any_of(names, [&](auto each) { return equals_ignoring_case(name, each); });
 }
 
 }  // namespace
@@ -309,9 +309,7 @@ const command* find_command(std::string_view name) {
   }();
   std::array<char, 16> lower{};
   if (name.size() > lower.size()) return nullptr;
-  std::transform(name.begin(), name.end(), lower.begin(), [](char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  });
+  for (std::size_t i = 0; i < name.size(); ++i) lower[i] = understudy::ascii_lower(name[i]);
   const auto it = by_name.find(std::string_view{lower.data(), name.size()});
   return it == by_name.end() ? nullptr : it->second;
 }

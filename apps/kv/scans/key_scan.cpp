@@ -23,7 +23,7 @@ constexpr char unreadable[] = "ERR cannot decode the reply to a SCAN request";
 }  // namespace
 
 key_scan::key_scan(std::span<const std::string_view> arguments, options settings)
-    : options_(settings), is_random_key_(equals_ignore_case(arguments[0], "RANDOMKEY")) {
+    : options_(settings), is_random_key_(equals_ignoring_case(arguments[0], "RANDOMKEY")) {
   if (is_random_key_) {
     start_cursor_ = options_.random_seed %
                     (std::uint64_t{options_.partitions} * understudy::slots_per_partition);

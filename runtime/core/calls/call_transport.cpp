@@ -10,9 +10,9 @@
 #include <understudy/service.hpp>
 
 #include "runtime/core/calls/receiver_info.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <stdexcept>
 #include <utility>
 
@@ -22,11 +22,6 @@ namespace {
 
 constexpr std::size_t open_request_id_bytes_max = 32;
 constexpr std::size_t rejection_code_bytes_max = 64;
-
-/// Unlike std::isalnum() alone, gives the same answer in every locale.
-bool is_ascii_letter_or_digit(unsigned char c) {
-  return c < 128 && std::isalnum(c) != 0;
-}
 
 }  // namespace
 
@@ -46,7 +41,7 @@ kj::ArrayPtr<capnp::word> call_body::allocateSegment(unsigned words_min) {
 
 void check_request_id(std::string_view id) {
   const bool has_valid_size = !id.empty() && id.size() <= open_request_id_bytes_max;
-  if (!has_valid_size || !std::ranges::all_of(id, is_ascii_letter_or_digit))
+  if (!has_valid_size || !std::ranges::all_of(id, is_ascii_alnum))
     throw rejected{
         "the id of an open request has 1 to 32 letters and digits; pass the id of an "
         "accepted call"};
@@ -59,8 +54,8 @@ void check_timeout(std::chrono::milliseconds timeout) {
 }
 
 std::string checked_error_code(std::string code) {
-  const auto is_valid = [](unsigned char c) {
-    return is_ascii_letter_or_digit(c) || c == '_' || c == '-' || c == '.';
+  const auto is_valid = [](char c) {
+    return is_ascii_alnum(c) || c == '_' || c == '-' || c == '.';
   };
   if (code.size() <= rejection_code_bytes_max && std::ranges::all_of(code, is_valid)) return code;
   throw std::invalid_argument{"the code " + quote_key(code) +

@@ -2,6 +2,8 @@
 
 #include <understudy/service.hpp>
 
+#include "runtime/core/strings.hpp"
+
 #include <cxxabi.h>
 
 #include <algorithm>
@@ -11,11 +13,6 @@
 namespace understudy::detail {
 
 namespace {
-
-bool is_valid_receiver_name(std::string_view name) {
-  return !name.empty() &&
-         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") == std::string_view::npos;
-}
 
 /// Checks that each of `parts` has a name of its own. `noun` names their kind in the error.
 template <class Part>
@@ -97,7 +94,7 @@ status validate_parts(const receiver_info& receiver) {
 
 status validate_receivers(const std::vector<receiver_info>& receivers) {
   for (const auto& receiver : receivers) {
-    if (!is_valid_receiver_name(receiver.name))
+    if (!is_plain_name(receiver.name, "-_"))
       return failure{errc::invalid_config,
                      "the name \"" + receiver.name + "\" of the class " +
                          class_name(receiver.class_id) +

@@ -35,8 +35,8 @@ std::string canonical_ipv6(const std::string& host) {
 }
 
 bool is_name_character(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
-         c == '.' || c == '_';  // Container engines allow underscores in names.
+  // Container engines allow underscores in names.
+  return is_ascii_alnum(c) || c == '-' || c == '.' || c == '_';
 }
 
 bool is_dns_name(const std::string& host) {
@@ -89,11 +89,7 @@ result<endpoint> parse_endpoint(std::string_view text) {
     return invalid_endpoint(text, "an IPv6 address must be in brackets");
   if (!is_ipv4(host) && !is_dns_name(host))
     return invalid_endpoint(text, "the host is neither an address nor a DNS name");
-
-  // DNS names ignore case. std::tolower() would depend on the locale.
-  for (auto& c : host)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return endpoint{host, port};
+  return endpoint{to_lower(host), port};  // DNS names ignore case.
 }
 
 bool may_be_same_endpoint(const endpoint& x, const endpoint& y) {

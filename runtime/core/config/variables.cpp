@@ -1,9 +1,9 @@
 #include "runtime/core/config/variables.hpp"
 
 #include "runtime/core/config/program_state.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <cstdlib>
 #include <map>
 #include <mutex>
@@ -14,10 +14,8 @@ namespace {
 
 /// Returns true if `name` is a valid name for a variable of a POSIX shell.
 bool is_variable_name(std::string_view name) {
-  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
-  const auto is_letter = [](char c) { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z'); };
-  if (name.empty() || is_digit(name.front())) return false;
-  return std::ranges::all_of(name, [&](char c) { return is_letter(c) || is_digit(c) || c == '_'; });
+  if (name.empty() || is_ascii_digit(name.front())) return false;
+  return std::ranges::all_of(name, [](char c) { return is_ascii_alnum(c) || c == '_'; });
 }
 
 failure malformed_reference() {
@@ -76,7 +74,7 @@ class secret_list {
 
   static void replace(std::string& text, const std::string& value, const std::string& reference) {
     const auto is_letter_at = [&text](std::size_t index) {
-      return index < text.size() && std::isalnum(static_cast<unsigned char>(text[index])) != 0;
+      return index < text.size() && is_ascii_alnum(text[index]);
     };
     for (auto at = text.find(value); at != text.npos; at = text.find(value, at)) {
       const bool is_inside_word =

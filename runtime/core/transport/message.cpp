@@ -1,6 +1,7 @@
 #include "runtime/core/transport/message.hpp"
 
 #include "runtime/core/json/json.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/core/transport/entity_path.hpp"
 
 #include <kj/compat/url.h>
@@ -16,11 +17,6 @@ namespace understudy {
 
 namespace {
 
-/// Converts ASCII to lower case. Unlike std::tolower(), does not depend on the locale.
-constexpr auto lower = [](char c) {
-  return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
-};
-
 std::string percent_encode(std::string_view text) {
   return kj::encodeUriComponent(kj::arrayPtr(text.data(), text.size())).cStr();
 }
@@ -28,9 +24,7 @@ std::string percent_encode(std::string_view text) {
 /// Returns true if `target` is a path that decoding and normalizing would not change.
 bool is_plain_path(std::string_view target) {
   const auto is_plain = [](char c) {
-    const bool is_letter = lower(c) >= 'a' && lower(c) <= 'z';
-    const bool is_digit = c >= '0' && c <= '9';
-    return is_letter || is_digit || c == '/' || c == ':' || c == '-' || c == '_';
+    return is_ascii_alnum(c) || c == '/' || c == ':' || c == '-' || c == '_';
   };
   return target.starts_with('/') && std::ranges::all_of(target, is_plain) &&
          target.find("//") == target.npos;
@@ -69,11 +63,8 @@ const char* reason_phrase(int status) {
 bool case_insensitive_less::operator()(std::string_view a, std::string_view b) const {
   // A request looks up many headers that it lacks, and the sizes settle most of those comparisons.
   if (a.size() != b.size()) return a.size() < b.size();
-  return std::ranges::lexicographical_compare(a, b, {}, lower, lower);
-}
-
-bool equals_ignoring_case(std::string_view a, std::string_view b) {
-  return std::ranges::equal(a, b, {}, lower, lower);
+  return std::ranges::lexicographical_compare(
+      a, b, [](char x, char y) { return ascii_lower(x) < ascii_lower(y); });
 }
 
 http_response http_error(int status, std::string_view text) {
@@ -152,8 +143,7 @@ bool names_media_type(const http_request& request, const char* header, std::stri
   if (found == request.headers.end()) return false;
 
   // The value is a list such as "text/html, application/json;q=0.5", in any case and spacing.
-  auto value = found->second;
-  std::ranges::transform(value, value.begin(), lower);
+  const auto value = to_lower(found->second);
   const auto at = value.find(type);
   if (at == value.npos) return false;
 

@@ -23,7 +23,6 @@ struct case_insensitive_less {
   using is_transparent = void;
   bool operator()(std::string_view a, std::string_view b) const;
 };
-bool equals_ignoring_case(std::string_view a, std::string_view b);
 
 using http_headers = std::map<std::string, std::string, case_insensitive_less>;
 

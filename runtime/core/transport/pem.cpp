@@ -1,5 +1,6 @@
 #include "runtime/core/transport/pem.hpp"
 
+#include "runtime/core/strings.hpp"
 #include "runtime/core/transport/posix_error.hpp"
 #include "runtime/core/transport/socket.hpp"
 
@@ -47,11 +48,9 @@ std::int64_t seconds_of(const ASN1_TIME* time) {
 /// but visible ASCII becomes '?'.
 std::string dns_name_text(const ASN1_IA5STRING& name) {
   std::string text(name.data, name.data + name.length);
-  for (auto& c : text) {
+  for (auto& c : text)
     if (c <= ' ' || c > '~') c = '?';
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return text;
+  return to_lower(text);
 }
 
 }  // namespace

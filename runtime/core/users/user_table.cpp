@@ -3,6 +3,7 @@
 #include "runtime/core/calls/principal.hpp"
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/records/key_set.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/core/users/secret_mask.hpp"
 
 #include <fmt/format.h>
@@ -11,7 +12,6 @@
 #include <openssl/evp.h>
 #include <openssl/rand.h>
 #include <openssl/sha.h>
-#include <strings.h>
 
 #include <algorithm>
 #include <array>
@@ -56,8 +56,7 @@ bool is_valid_prefix(const std::string& prefix) {
 
 /// Checks `entry` by itself, without regard to the other users.
 status validate_user(const user& entry) {
-  if (entry.name.empty() || entry.name.size() > user_name_length_max ||
-      entry.name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-") != std::string::npos)
+  if (entry.name.size() > user_name_length_max || !is_plain_name(entry.name, "-"))
     return failure{errc::invalid_input,
                    "a user's name must have 1 to 63 characters from a-z, 0-9 and -"};
   if (entry.name == "default" || entry.name == "anonymous")
@@ -275,12 +274,8 @@ credentials parse_authorization(std::string_view header) {
   const auto scheme = header.substr(0, header.find(' '));
   const auto value =
       header.substr(std::min(header.find_first_not_of(' ', scheme.size()), header.size()));
-  const auto is_scheme = [scheme](std::string_view name) {
-    return scheme.size() == name.size() &&
-           ::strncasecmp(scheme.data(), name.data(), name.size()) == 0;
-  };
-  if (is_scheme("Bearer")) return {.secret = std::string{value}};
-  if (!is_scheme("Basic")) return {};
+  if (equals_ignoring_case(scheme, "Bearer")) return {.secret = std::string{value}};
+  if (!equals_ignoring_case(scheme, "Basic")) return {};
 
   // The value encodes "NAME:SECRET".
   const auto decoded = decode_base64(value);

@@ -2,12 +2,12 @@
 
 #include "runtime/caf/post.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/live/net/links/dialer.hpp"
 #include "runtime/live/probes/live_command.hpp"
 
 #include <kj/compat/http.h>
 
-#include <cctype>
 #include <csignal>
 
 namespace understudy {
@@ -52,7 +52,7 @@ kj::Promise<probe_result> probe_port(io_loop& io, const probe_request& probe) {
         if (!made.socket) {
           // The reason continues a sentence, so it starts in lower case.
           auto reason = std::generic_category().message(made.error);
-          reason[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(reason[0])));
+          reason[0] = ascii_lower(reason[0]);
           return unhealthy(reason);
         }
 

@@ -1,6 +1,6 @@
 #include "actors/failover/active_active/dns/zone.hpp"
 
-#include <algorithm>
+#include "runtime/core/strings.hpp"
 
 namespace understudy::dns {
 
@@ -10,11 +10,7 @@ constexpr std::size_t label_length_max = 63;
 constexpr std::size_t name_length_max = 253;
 
 bool is_valid_label(std::string_view label) {
-  auto allowed = [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_';
-  };
-  if (label.empty() || label.size() > label_length_max) return false;
-  return std::all_of(label.begin(), label.end(), allowed);
+  return label.size() <= label_length_max && is_plain_name(label, "-_");
 }
 
 }  // namespace

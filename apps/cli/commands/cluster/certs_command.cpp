@@ -3,6 +3,7 @@
 #include "apps/cli/command_table.hpp"
 #include "apps/cli/commands/cluster_target.hpp"
 #include "runtime/config_file/command_line.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/core/transport/tls_credentials.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
 
@@ -10,14 +11,13 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <cctype>
 
 namespace understudy {
 
 namespace {
 
 bool is_plain_host(std::string host, const std::string& cluster) {
-  for (auto& c : host) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  host = to_lower(host);
   if (host.starts_with("*.")) host.erase(0, 2);
   return !host.ends_with(".node." + cluster) && !host.ends_with(".user." + cluster) &&
          parse_endpoint(host.find(':') == host.npos ? host + ":1" : "[" + host + "]:1");

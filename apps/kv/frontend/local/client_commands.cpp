@@ -39,10 +39,10 @@ bool apply_hello_options(local_call& c) {
   for (std::size_t i = 2; i < c.arguments.size(); ++i) {
     const auto option = c.arguments[i];
     const auto remaining = c.arguments.size() - i - 1;
-    if (equals_ignore_case(option, "AUTH") && remaining >= 2) {
+    if (equals_ignoring_case(option, "AUTH") && remaining >= 2) {
       if (!log_in(c, c.arguments[i + 1], c.arguments[i + 2])) return false;
       i += 2;
-    } else if (equals_ignore_case(option, "SETNAME") && remaining >= 1) {
+    } else if (equals_ignoring_case(option, "SETNAME") && remaining >= 1) {
       if (!set_client_name(c, c.arguments[i + 1])) return false;
       i += 1;
     } else {
@@ -104,8 +104,8 @@ void client_getname(local_call& c) {
 
 void client_setinfo(local_call& c) {
   const auto value = c.arguments[3];
-  const bool name = equals_ignore_case(c.arguments[2], "LIB-NAME");
-  if (!name && !equals_ignore_case(c.arguments[2], "LIB-VER"))
+  const bool name = equals_ignoring_case(c.arguments[2], "LIB-NAME");
+  if (!name && !equals_ignoring_case(c.arguments[2], "LIB-VER"))
     return c.writer.error("ERR Unrecognized option '" + std::string{c.arguments[2]} + "'");
   if (!check_name_length(c, value)) return;
   if (!is_printable(value))
@@ -125,7 +125,7 @@ void client_acknowledge(local_call& c) {
                                                                         {"QUORUM", mode::quorum},
                                                                         {"ALL", mode::all}};
   for (const auto& [name, value] : modes)
-    if (equals_ignore_case(c.arguments[2], name)) {
+    if (equals_ignoring_case(c.arguments[2], name)) {
       c.client.acknowledge = value;
       c.client.record_change(session_settings::acknowledge_mode, true);
       return c.writer.ok();
@@ -153,13 +153,13 @@ void client_reads(local_call& c) {
 /// Replies only to ON, and to a syntax error.
 void client_reply(local_call& c) {
   using mode = session_settings::reply_mode;
-  if (equals_ignore_case(c.arguments[2], "ON")) {
+  if (equals_ignoring_case(c.arguments[2], "ON")) {
     c.client.replies = mode::all;
     return c.writer.ok();
   }
-  if (equals_ignore_case(c.arguments[2], "OFF"))
+  if (equals_ignoring_case(c.arguments[2], "OFF"))
     c.client.replies = mode::none;
-  else if (!equals_ignore_case(c.arguments[2], "SKIP"))
+  else if (!equals_ignoring_case(c.arguments[2], "SKIP"))
     c.writer.error(text::syntax);
   else if (c.client.replies != mode::none)
     c.client.replies = mode::skip_next;

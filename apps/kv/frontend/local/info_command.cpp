@@ -88,9 +88,8 @@ std::vector<info_section> info_sections(const server_info& server) {
 bool is_section_requested(std::span<const std::string_view> arguments, std::string_view section) {
   return arguments.size() == 1 ||
          std::ranges::any_of(arguments.subspan(1), [&](std::string_view name) {
-           return (name.size() == section.size() && to_lower(name) == to_lower(section)) ||
-                  equals_ignore_case(name, "ALL") || equals_ignore_case(name, "DEFAULT") ||
-                  equals_ignore_case(name, "EVERYTHING");
+           return equals_ignoring_case(name, section) || equals_ignoring_case(name, "ALL") ||
+                  equals_ignoring_case(name, "DEFAULT") || equals_ignoring_case(name, "EVERYTHING");
          });
 }
 

@@ -76,7 +76,7 @@ after_reply execute_local_command(const command& spec, std::span<const std::stri
 void run_subcommand(local_call& c, std::string_view parent, std::span<const subcommand> known) {
   const auto name = c.arguments[1];
   for (const auto& each : known) {
-    if (!equals_ignore_case(name, each.name)) continue;
+    if (!equals_ignoring_case(name, each.name)) continue;
     const auto count = static_cast<int>(c.arguments.size());
     if (each.arity >= 0 ? count == each.arity : count >= -each.arity) return each.run(c);
     const auto full = to_lower(parent) + "|" + to_lower(each.name);

@@ -18,7 +18,7 @@ using reply_mode = session_settings::reply_mode;
 
 /// Detects cross-protocol scripting: the body of a browser's HTTP request must not be executed.
 bool is_http_request(std::string_view name) {
-  return equals_ignore_case(name, "POST") || equals_ignore_case(name, "HOST:");
+  return equals_ignoring_case(name, "POST") || equals_ignoring_case(name, "HOST:");
 }
 
 /// Returns the command that changes the first of the settings `rejected`.

@@ -14,7 +14,7 @@ constexpr char key_permission_error[] =
 
 /// Returns true for CLIENT LIST, which accesses no keys, but reveals other users' connections.
 bool lists_clients(const command& spec, std::span<const std::string_view> arguments) {
-  return spec.name == "client" && equals_ignore_case(arguments[1], "LIST");
+  return spec.name == "client" && equals_ignoring_case(arguments[1], "LIST");
 }
 
 user_role role_needed_for(const command& spec, std::span<const std::string_view> arguments) {
@@ -27,8 +27,8 @@ user_role role_needed_for(const command& spec, std::span<const std::string_view>
 }  // namespace
 
 bool is_operator_command(const command& spec, std::span<const std::string_view> arguments) {
-  return spec.name == "acl" &&
-         (equals_ignore_case(arguments[1], "LIST") || equals_ignore_case(arguments[1], "USERS"));
+  return spec.name == "acl" && (equals_ignoring_case(arguments[1], "LIST") ||
+                                equals_ignoring_case(arguments[1], "USERS"));
 }
 
 understudy::status check_permission(const understudy::user& rights, const command& spec,

@@ -3,6 +3,7 @@
 #include <understudy/authenticate.hpp>
 
 #include "runtime/core/records/key_hash.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/crashes/passed_logins.hpp"

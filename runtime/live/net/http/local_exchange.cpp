@@ -1,5 +1,6 @@
 #include "runtime/live/net/http/local_exchange.hpp"
 
+#include "runtime/core/strings.hpp"
 #include "runtime/core/transport/entity_path.hpp"
 #include "runtime/live/net/http/origin_check.hpp"
 #include "runtime/live/net/http/request_parser.hpp"

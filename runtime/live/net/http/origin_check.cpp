@@ -1,6 +1,7 @@
 #include "runtime/live/net/http/origin_check.hpp"
 
 #include "runtime/core/config/node_endpoints.hpp"
+#include "runtime/core/strings.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/settings/node_settings.hpp"
 

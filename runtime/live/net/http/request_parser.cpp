@@ -8,6 +8,7 @@
 
 #include "runtime/live/net/http/request_parser.hpp"
 
+#include "runtime/core/strings.hpp"
 #include "runtime/core/transport/entity_path.hpp"
 
 #include <boost/beast/http/basic_parser.hpp>

@@ -1,8 +1,8 @@
 #include "runtime/node/crashes/passed_logins.hpp"
 
+#include "runtime/core/bytes.hpp"
 #include "runtime/ports/whole_file.hpp"
 
-#include <cstring>
 #include <span>
 
 namespace understudy {
@@ -18,11 +18,8 @@ passed_logins::passed_logins(std::shared_ptr<disk> storage, std::shared_ptr<exec
     : slots_(slot_count), disk_(std::move(storage)), executor_(std::move(writer)) {
   auto stored = read_whole_file(*disk_, passed_logins_file, slot_count * login_hash_bytes);
   if (!stored) return;
-  for (std::size_t i = 0; i < stored->size() / login_hash_bytes; ++i) {
-    std::uint64_t hash = 0;
-    std::memcpy(&hash, stored->data() + i * login_hash_bytes, login_hash_bytes);
-    slots_[i] = hash;
-  }
+  for (std::size_t i = 0; i < stored->size() / login_hash_bytes; ++i)
+    slots_[i] = get_u64(stored->data() + i * login_hash_bytes);
 }
 
 void passed_logins::add(std::uint64_t hash) {

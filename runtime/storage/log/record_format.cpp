@@ -1,5 +1,7 @@
 #include "runtime/storage/log/record_format.hpp"
 
+#include "runtime/core/bytes.hpp"
+
 #include <xxhash.h>
 
 #include <array>
@@ -35,19 +37,6 @@ struct segment_field {
   static constexpr std::size_t vote_candidate = 40;
 };
 
-template <class Number>
-void store_le(std::byte* to, Number value) {
-  for (std::size_t i = 0; i < sizeof(Number); ++i) to[i] = static_cast<std::byte>(value >> (8 * i));
-}
-
-template <class Number>
-Number load_le(const std::byte* from) {
-  std::uint64_t value = 0;
-  for (std::size_t i = 0; i < sizeof(Number); ++i)
-    value |= std::to_integer<std::uint64_t>(from[i]) << (8 * i);
-  return static_cast<Number>(value);
-}
-
 /// Hashes the header from its second field on. The location is part of the seed, so that a record
 /// is valid nowhere else.
 std::uint32_t header_checksum(const std::byte* header, std::uint64_t seed, std::uint64_t offset) {
@@ -68,17 +57,17 @@ bool is_known_kind(std::uint8_t kind) {
 
 void write_header(const log_record& record, const log_record_location& location, std::uint64_t hash,
                   std::byte* out) {
-  store_le(out + record_field::length, static_cast<std::uint32_t>(record.payload.size()));
-  store_le(out + record_field::hash, hash);
-  store_le(out + record_field::group,
-           static_cast<std::uint32_t>(location.group_offset / record_alignment));
-  store_le(out + record_field::kind, static_cast<std::uint32_t>(record.kind));
-  store_le(out + record_field::index, record.index);
-  store_le(out + record_field::epoch, record.epoch.value);
-  store_le(out + record_field::commit, record.commit.value);
+  store_number(out + record_field::length, static_cast<std::uint32_t>(record.payload.size()));
+  store_number(out + record_field::hash, hash);
+  store_number(out + record_field::group,
+               static_cast<std::uint32_t>(location.group_offset / record_alignment));
+  store_number(out + record_field::kind, static_cast<std::uint32_t>(record.kind));
+  store_number(out + record_field::index, record.index);
+  store_number(out + record_field::epoch, record.epoch.value);
+  store_number(out + record_field::commit, record.commit.value);
 
   // The checksum comes last, because it covers the other fields.
-  store_le(out + record_field::checksum, header_checksum(out, location.seed, location.offset));
+  store_number(out + record_field::checksum, header_checksum(out, location.seed, location.offset));
 }
 
 }  // namespace
@@ -104,21 +93,20 @@ std::optional<record_header> decode_header(std::span<const std::byte> bytes, std
   // The cheap checks come before the checksum, because recovery tries many offsets without a
   // record.
   const auto* data = bytes.data();
-  auto kind = load_le<std::uint32_t>(data + record_field::kind);
+  auto kind = get_u32(data + record_field::kind);
   if (kind > 0xff || !is_known_kind(static_cast<std::uint8_t>(kind))) return std::nullopt;
   record_header header;
-  header.group_offset =
-      std::uint64_t{load_le<std::uint32_t>(data + record_field::group)} * record_alignment;
+  header.group_offset = std::uint64_t{get_u32(data + record_field::group)} * record_alignment;
   if (header.group_offset > offset) return std::nullopt;
-  const auto checksum = load_le<std::uint32_t>(data + record_field::checksum);
+  const auto checksum = get_u32(data + record_field::checksum);
   if (checksum != header_checksum(data, seed, offset)) return std::nullopt;
 
-  header.length = load_le<std::uint32_t>(data + record_field::length);
-  header.hash = load_le<std::uint64_t>(data + record_field::hash);
+  header.length = get_u32(data + record_field::length);
+  header.hash = get_u64(data + record_field::hash);
   header.record.kind = static_cast<record_kind>(kind);
-  header.record.index = load_le<std::uint64_t>(data + record_field::index);
-  header.record.epoch = {load_le<std::uint64_t>(data + record_field::epoch)};
-  header.record.commit = {load_le<std::uint64_t>(data + record_field::commit)};
+  header.record.index = get_u64(data + record_field::index);
+  header.record.epoch = {get_u64(data + record_field::epoch)};
+  header.record.commit = {get_u64(data + record_field::commit)};
   return header;
 }
 
@@ -136,43 +124,43 @@ std::optional<record_header> decode_record(std::span<const std::byte> bytes, std
 }
 
 void encode_segment_header(const segment_header& header, std::byte* out) {
-  store_le(out + segment_field::magic, segment_magic);
-  store_le(out + segment_field::version, header.version);
-  store_le(out + segment_field::file_id, header.file_id);
-  store_le(out + segment_field::number, header.number);
-  store_le(out + segment_field::previous_end, header.previous_end);
-  store_le(out + segment_field::vote_epoch, header.vote_epoch.value);
-  store_le(out + segment_field::vote_candidate, header.vote_candidate.value);
+  store_number(out + segment_field::magic, segment_magic);
+  store_number(out + segment_field::version, header.version);
+  store_number(out + segment_field::file_id, header.file_id);
+  store_number(out + segment_field::number, header.number);
+  store_number(out + segment_field::previous_end, header.previous_end);
+  store_number(out + segment_field::vote_epoch, header.vote_epoch.value);
+  store_number(out + segment_field::vote_candidate, header.vote_candidate.value);
 }
 
 std::optional<segment_header> decode_segment_header(std::span<const std::byte> payload) {
   if (payload.size() != segment_header_payload_bytes) return std::nullopt;
   const auto* data = payload.data();
-  if (load_le<std::uint64_t>(data + segment_field::magic) != segment_magic) return std::nullopt;
+  if (get_u64(data + segment_field::magic) != segment_magic) return std::nullopt;
 
   segment_header header;
-  header.version = load_le<std::uint32_t>(data + segment_field::version);
-  header.file_id = load_le<std::uint32_t>(data + segment_field::file_id);
-  header.number = load_le<std::uint64_t>(data + segment_field::number);
-  header.previous_end = load_le<std::uint64_t>(data + segment_field::previous_end);
-  header.vote_epoch = {load_le<std::uint64_t>(data + segment_field::vote_epoch)};
-  header.vote_candidate = {load_le<std::uint64_t>(data + segment_field::vote_candidate)};
+  header.version = get_u32(data + segment_field::version);
+  header.file_id = get_u32(data + segment_field::file_id);
+  header.number = get_u64(data + segment_field::number);
+  header.previous_end = get_u64(data + segment_field::previous_end);
+  header.vote_epoch = {get_u64(data + segment_field::vote_epoch)};
+  header.vote_candidate = {get_u64(data + segment_field::vote_candidate)};
   return header;
 }
 
 std::optional<std::uint32_t> peek_format_version(std::span<const std::byte> file_start) {
   if (file_start.size() < segment_header_bytes) return std::nullopt;
   const auto* payload = file_start.data() + record_header_bytes;
-  if (load_le<std::uint64_t>(payload + segment_field::magic) != segment_magic) return std::nullopt;
+  if (get_u64(payload + segment_field::magic) != segment_magic) return std::nullopt;
 
   // A bit flip in the version field must not look like a newer format. So put this program's
   // version into a copy of the payload. If the stored hash matches then, the file has this version.
   std::array<std::byte, segment_header_payload_bytes> repaired{};
   std::memcpy(repaired.data(), payload, repaired.size());
-  store_le(repaired.data() + segment_field::version, log_format_version);
-  const auto stored_hash = load_le<std::uint64_t>(file_start.data() + record_field::hash);
+  store_number(repaired.data() + segment_field::version, log_format_version);
+  const auto stored_hash = get_u64(file_start.data() + record_field::hash);
   if (payload_hash(repaired.data(), repaired.size()) == stored_hash) return log_format_version;
-  return load_le<std::uint32_t>(payload + segment_field::version);
+  return get_u32(payload + segment_field::version);
 }
 
 }  // namespace understudy

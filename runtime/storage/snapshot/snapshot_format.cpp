@@ -4,8 +4,6 @@
 
 #include <xxhash.h>
 
-#include <cstring>
-
 namespace understudy {
 
 namespace {
@@ -25,11 +23,6 @@ constexpr std::size_t block_checksum_offset = 8;
 
 /// Odd, so that distinct offsets yield distinct seeds.
 constexpr std::uint64_t snapshot_seed_multiplier = 0x9e3779b97f4a7c15;
-
-template <class Number>
-void store_number(char* out, Number number) {
-  std::memcpy(out, &number, sizeof number);
-}
 
 /// The seed holds the snapshot, the offset, the length and the kind. One checksum thus also
 /// protects the block's header, and a block is valid nowhere else.

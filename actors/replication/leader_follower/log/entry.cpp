@@ -8,6 +8,7 @@
 #include "messages/frame.hpp"
 #include "messages/text.hpp"
 #include "messages/well_formed.hpp"
+#include "runtime/core/bytes.hpp"
 
 #include <algorithm>
 #include <cstring>
@@ -23,9 +24,7 @@ constexpr std::size_t word_bytes = 8;
 constexpr std::size_t shared_bytes_min = 64;
 
 std::uint64_t word_at(std::string_view bytes, std::size_t offset) {
-  std::uint64_t value;
-  std::memcpy(&value, bytes.data() + offset, word_bytes);
-  return value;
+  return get_u64(bytes.data() + offset);
 }
 
 /// Returns the length in bytes of the common suffix of `x` and `y`, in whole words.

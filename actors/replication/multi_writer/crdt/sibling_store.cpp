@@ -1,10 +1,10 @@
 #include "actors/replication/multi_writer/crdt/sibling_store.hpp"
 
+#include "runtime/core/bytes.hpp"
 #include "runtime/core/ensure.hpp"
 #include "runtime/storage/state/memory_state.hpp"
 
 #include <algorithm>
-#include <cstring>
 #include <tuple>
 
 namespace understudy::crdt {
@@ -16,9 +16,7 @@ constexpr std::size_t word_bytes = sizeof(std::uint64_t);
 
 /// Returns the 8-byte word number `index` of `bytes`.
 std::uint64_t word_at(std::string_view bytes, std::size_t index) {
-  std::uint64_t decoded;
-  std::memcpy(&decoded, bytes.data() + index * word_bytes, word_bytes);
-  return decoded;
+  return get_u64(bytes.data() + index * word_bytes);
 }
 
 void put_words(std::initializer_list<std::uint64_t> words, std::string& out) {

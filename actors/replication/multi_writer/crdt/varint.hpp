@@ -5,6 +5,8 @@
 /// An entry contains about twenty such values. The inlining attributes keep the common paths inline
 /// and the rare paths out of line. Without the attributes, the compiler emits a call per value.
 
+#include "runtime/core/bytes.hpp"
+
 #include <cstdint>
 #include <cstring>
 #include <string>
@@ -36,9 +38,7 @@ inline void put_signed_varint(std::int64_t number, std::string& out) {
 }
 
 inline void put_fixed64(std::uint64_t number, std::string& out) {
-  char bytes[sizeof number];
-  std::memcpy(bytes, &number, sizeof number);  // All supported platforms are little endian.
-  out.append(bytes, sizeof bytes);
+  put_u64(out, number);
 }
 
 inline void put_text(std::string_view text, std::string& out) {

@@ -20,6 +20,7 @@
 #include "actors/cluster/metadata/service_rules.hpp"
 #include "actors/cluster/settings/settings_rules.hpp"
 #include "actors/entity/work/held_work.hpp"
+#include "messages/text.hpp"
 #include "runtime/config_file/failure_domains.hpp"
 #include "runtime/core/timer.hpp"
 #include "runtime/node/cluster/node_status.hpp"
@@ -53,10 +54,6 @@ constexpr duration room_poll_interval = std::chrono::seconds{1};
 constexpr duration measurement_wait_max = std::chrono::seconds{15};
 /// The maximum number of stuck moves that the status reports.
 constexpr std::size_t noticed_moves_max = 3;
-
-capnp::Data::Reader as_capnp_data(std::string_view bytes) {
-  return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
-}
 
 class controller final : public node_actor {
  public:
@@ -391,7 +388,7 @@ class controller final : public node_actor {
       request.setExpectedVersion(state_->view.version);
       auto metadata = request.initMetadata();
       metadata.setViewVersion(next.view.version);
-      metadata.setView(as_capnp_data(encode_view(next.view)));
+      metadata.setView(data_of(encode_view(next.view)));
       metadata.setAuthority(next.authority);
       auto attempts =
           metadata.initJoinAttempts(2 * static_cast<unsigned>(next.join_attempts.size()));
@@ -487,7 +484,7 @@ class controller final : public node_actor {
   }
 
   void describe(message::ClusterCommandReply::Builder out) {
-    out.setView(as_capnp_data(encode_view(state_->view)));
+    out.setView(data_of(encode_view(state_->view)));
     out.setPauseReason(pause_reason_);
     auto reports = out.initReports(static_cast<unsigned>(reports_.size()));
     for (unsigned i = 0; const auto& each : reports_) write_report(each.second, reports[i++]);
@@ -589,7 +586,7 @@ frame make_view_update(const node_context& from, std::string_view view, cluster_
   return make_frame<message::ViewUpdate>(
       {.from = {from.id, view_agent_key()}, .to = view_agent_key(), .epoch = {}},
       [&](message::ViewUpdate::Builder update) {
-        update.setView(as_capnp_data(view));
+        update.setView(data_of(view));
         update.setClusterId((id.is_none() ? from.identity->id() : id).value);
       },
       words_hint);

@@ -28,7 +28,7 @@ understudy::record<Value>* command_context::find(std::string_view key) {
 
 void command_context::put(std::string_view key, std::string_view value, std::int64_t expires_at) {
   records.put(key, words_for(value.size()), [&](Value::Builder record) {
-    record.setData(as_data(value));
+    record.setData(data_of(value));
     record.setExpiresAtMillis(expires_at);
   });
 }

@@ -9,6 +9,7 @@
 #include <understudy/record.hpp>
 
 #include "apps/kv/commands/commands.hpp"
+#include "messages/text.hpp"
 #include "runtime/core/strings.hpp"
 
 #include <cstring>
@@ -18,7 +19,9 @@
 
 namespace kv {
 
+using understudy::data_of;
 using understudy::equals_ignoring_case;
+using understudy::text_of;
 using understudy::to_lower;
 
 namespace text {
@@ -33,14 +36,6 @@ inline constexpr char loading[] =
     "LOADING this node is still reading its data from the disk; the command was not executed";
 inline constexpr char unreadable[] = "ERR the command was executed but its reply cannot be read";
 }  // namespace text
-
-inline std::string_view as_text(capnp::Data::Reader data) {
-  return {reinterpret_cast<const char*>(data.begin()), data.size()};
-}
-
-inline capnp::Data::Reader as_data(std::string_view bytes) {
-  return {reinterpret_cast<const capnp::byte*>(bytes.data()), bytes.size()};
-}
 
 /// Fails with the text of the error reply unless `argument` is 0, the only database.
 understudy::status check_database(std::string_view argument);
@@ -62,7 +57,7 @@ struct command_context {
   bool is_sole_read;          ///< True if the command only reads, and is not part of a transaction.
 
   unsigned argument_count() const { return arguments.size(); }
-  std::string_view argument(unsigned i) const { return as_text(arguments[i]); }
+  std::string_view argument(unsigned i) const { return text_of(arguments[i]); }
   bool is_option(unsigned i, std::string_view option) const {
     return equals_ignoring_case(argument(i), option);
   }
@@ -83,7 +78,7 @@ struct command_context {
   void nil() { reply.setNil(); }
   void integer(std::int64_t value) { reply.setInteger(value); }
   void integer(std::size_t value) { reply.setInteger(static_cast<std::int64_t>(value)); }
-  void bulk(std::string_view bytes) { reply.setBulk(as_data(bytes)); }
+  void bulk(std::string_view bytes) { reply.setBulk(data_of(bytes)); }
   void error(const char* text) { reply.setError(text); }
   void error(const std::string& text) { reply.setError(text.c_str()); }
   /// Parses argument `i` as an integer. On failure, sets an error reply and returns nullopt.
@@ -93,7 +88,7 @@ struct command_context {
 };
 
 inline std::string_view value_of(understudy::record<Value>& record) {
-  return as_text(record.read().getData());
+  return text_of(record.read().getData());
 }
 inline std::int64_t expiry_of(understudy::record<Value>& record) {
   return record.read().getExpiresAtMillis();

@@ -145,7 +145,7 @@ using argument_list = capnp::List<capnp::Data>::Reader;
 std::vector<std::string_view> argument_views(argument_list args) {
   std::vector<std::string_view> views;
   views.reserve(args.size());
-  for (auto argument : args) views.push_back(as_text(argument));
+  for (auto argument : args) views.push_back(text_of(argument));
   return views;
 }
 
@@ -154,7 +154,7 @@ std::string_view find_option(argument_list args, std::span<const std::string_vie
   constexpr unsigned first_option = 3;  // Follows the name and two arguments, as in SET key value.
   for (unsigned i = first_option; i < args.size(); ++i)
     for (const auto each : wanted)
-      if (!each.empty() && equals_ignoring_case(as_text(args[i]), each)) return each;
+      if (!each.empty() && equals_ignoring_case(text_of(args[i]), each)) return each;
   return {};
 }
 
@@ -191,7 +191,7 @@ const command* resolve_command(argument_list args, Reply::Builder reply, bool re
     reply.setError("ERR empty command");
     return nullptr;
   }
-  const auto* spec = find_command(as_text(args[0]));
+  const auto* spec = find_command(text_of(args[0]));
   if (spec == nullptr || spec->run == nullptr) {
     reply.setError(unknown_command_text(argument_views(args)).c_str());
     return nullptr;
@@ -269,7 +269,7 @@ void execute_transaction(understudy::records<Value>& records, Transaction::Reade
 /// Returns the name of the command in `request` if the command is destructive, and otherwise "".
 std::string_view destructive_name(Command::Reader request) {
   const auto arguments = request.getArguments();
-  const auto* spec = arguments.size() > 0 ? find_command(as_text(arguments[0])) : nullptr;
+  const auto* spec = arguments.size() > 0 ? find_command(text_of(arguments[0])) : nullptr;
   return spec != nullptr && spec->has(command::destructive) ? spec->name : std::string_view{};
 }
 
@@ -281,12 +281,12 @@ understudy::request_class classify_command(Command::Reader request) {
     return all;
   }());
   const auto arguments = request.getArguments();
-  const auto* spec = arguments.size() > 0 ? find_command(as_text(arguments[0])) : nullptr;
+  const auto* spec = arguments.size() > 0 ? find_command(text_of(arguments[0])) : nullptr;
   if (spec == nullptr) return {};
   const auto* label = labels[static_cast<std::size_t>(spec - command_table)].c_str();
   const auto first_key = static_cast<unsigned>(spec->first_key);
   if (first_key == 0 || first_key >= arguments.size()) return {label};
-  return {label, as_text(arguments[first_key])};
+  return {label, text_of(arguments[first_key])};
 }
 
 bool is_scripting_command(std::string_view name) {
@@ -364,7 +364,7 @@ understudy::service make_service_with(std::function<bool()> refuses_conditions) 
   });
   service.declare_keys<Transaction>([](Transaction::Reader request) {
     understudy::key_set touched_keys;
-    for (auto each : request.getWatched()) touched_keys.keys.emplace_back(as_text(each.getKey()));
+    for (auto each : request.getWatched()) touched_keys.keys.emplace_back(text_of(each.getKey()));
     for (auto each : request.getCommands())
       touched_keys.merge(key_set_of(argument_views(each.getArguments())));
     return touched_keys;

@@ -16,7 +16,7 @@ void update_in_place(understudy::record<Value>& record, std::string_view value) 
   if (editor.getData().size() == value.size())
     std::memcpy(editor.getData().begin(), value.data(), value.size());
   else
-    editor.setData(as_data(value));
+    editor.setData(data_of(value));
 }
 
 void increment_by(command_context& c, std::int64_t amount) {

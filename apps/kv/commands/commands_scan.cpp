@@ -32,7 +32,7 @@ class key_list {
     return std::string_view{bytes_}.substr(from, ends_[i] - from);
   }
   void write(capnp::List<Reply>::Builder out) const {
-    for (unsigned i = 0; i < size(); ++i) out[i].setBulk(as_data((*this)[i]));
+    for (unsigned i = 0; i < size(); ++i) out[i].setBulk(data_of((*this)[i]));
   }
 
  private:
@@ -138,7 +138,7 @@ void scan(command_context& c) {
   auto reply = c.reply.initArray(2);
   const bool last = partition.index + 1 == partition.count || past_end;
   const auto end = last ? 0 : first_slot + understudy::slots_per_partition;
-  reply[0].setBulk(as_data(std::to_string(next == 0 ? end : first_slot + next)));
+  reply[0].setBulk(data_of(std::to_string(next == 0 ? end : first_slot + next)));
   found.write(reply[1].initArray(found.size()));
 }
 

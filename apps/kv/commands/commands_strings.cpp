@@ -33,7 +33,7 @@ void get(command_context& c) {
   if (value.size() <= copied_bytes_max || !c.is_sole_read || !record->is_borrowed())
     return c.bulk(value);
   c.reply.adoptBulk(
-      capnp::Orphanage::getForMessageContaining(c.reply).referenceExternalData(as_data(value)));
+      capnp::Orphanage::getForMessageContaining(c.reply).referenceExternalData(data_of(value)));
 }
 
 void getset(command_context& c) {

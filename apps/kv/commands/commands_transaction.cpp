@@ -22,7 +22,7 @@ bool watched_keys_unchanged(understudy::records<Value>& records,
                             capnp::List<WatchedKey>::Reader watched) {
   for (auto each : watched)
     if (each.getRevision() == 0 ||
-        each.getRevision() != revision_of(records, as_text(each.getKey())))
+        each.getRevision() != revision_of(records, text_of(each.getKey())))
       return false;
   return true;
 }

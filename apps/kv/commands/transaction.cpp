@@ -105,13 +105,13 @@ void transaction::fill(Transaction::Builder out) const {
   for_each(
       [&](std::span<const std::string_view> arguments) {
         auto list = commands[index++].initArguments(static_cast<unsigned>(arguments.size()));
-        for (unsigned i = 0; i < list.size(); ++i) list.set(i, as_data(arguments[i]));
+        for (unsigned i = 0; i < list.size(); ++i) list.set(i, data_of(arguments[i]));
       },
       [](std::string_view) {});
   auto watched = out.initWatched(static_cast<unsigned>(watched_.size()));
   index = 0;
   for (const auto& [key, revision] : watched_) {
-    watched[index].setKey(as_data(key));
+    watched[index].setKey(data_of(key));
     watched[index++].setRevision(revision);
   }
 }

@@ -162,7 +162,7 @@ void request_batcher::fill_request(std::size_t position,
   if (count > 1 && count <= single_key_arguments_max)
     request.setKeyHash(understudy::key_hash(arguments[1]));
   auto list = request.getBody().initAs<Command>().initArguments(count);
-  for (unsigned i = 0; i < count; ++i) list.set(i, as_data(arguments[i]));
+  for (unsigned i = 0; i < count; ++i) list.set(i, data_of(arguments[i]));
 }
 
 /// Returns one flag for each command of the read-write prefix. The flag is true if the same client

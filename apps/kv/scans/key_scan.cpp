@@ -54,7 +54,7 @@ void key_scan::handle_reply(Reply::Reader reply) {
 void key_scan::parse_reply(Reply::Reader reply) {
   const auto fields = reply.isArray() ? reply.getArray() : capnp::List<Reply>::Reader{};
   const auto cursor =
-      fields.size() == 2 ? parse_cursor(as_text(fields[0].getBulk())) : std::nullopt;
+      fields.size() == 2 ? parse_cursor(text_of(fields[0].getBulk())) : std::nullopt;
   if (!cursor) {
     error_ = reply.isError() ? reply.getError().cStr() : unreadable;
     return finish();
@@ -81,10 +81,10 @@ void key_scan::append_keys(capnp::List<Reply>::Reader keys) {
   resp_writer writer{chunk, false};  // Bulk strings are identical in RESP2 and RESP3.
   if (is_random_key_) {
     writer.bulk(
-        as_text(keys[static_cast<unsigned>((options_.random_seed >> 32) % keys.size())].getBulk()));
+        text_of(keys[static_cast<unsigned>((options_.random_seed >> 32) % keys.size())].getBulk()));
     return finish();
   }
-  for (auto key : keys) writer.bulk(as_text(key.getBulk()));
+  for (auto key : keys) writer.bulk(text_of(key.getBulk()));
   key_count_ += keys.size();
   bytes_ += chunk.size() - before;
   if (bytes_ <= options_.reply_bytes_max) return;

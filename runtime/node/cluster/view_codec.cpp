@@ -4,6 +4,7 @@
 
 #include "runtime/node/cluster/view_codec.hpp"
 
+#include "messages/text.hpp"
 #include "runtime/node/cluster/service_files.hpp"
 #include "runtime/ports/whole_file.hpp"
 
@@ -20,10 +21,6 @@ namespace {
 
 constexpr std::uint32_t view_format = 1;
 constexpr std::size_t view_file_bytes_max = 64u << 20;
-
-capnp::Data::Reader view_data(std::string_view bytes) {
-  return {reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()};
-}
 
 std::string view_string(kj::ArrayPtr<const kj::byte> bytes) {
   return {bytes.asChars().begin(), bytes.size()};
@@ -152,7 +149,7 @@ void write_node(const peer& node, unsigned priority, message::ClusterNode::Build
   to.setMembership(static_cast<std::uint8_t>(node.membership));
   to.setCanHoldAddresses(node.can_hold_addresses);
   to.setCertificateName(node.certificate_name);
-  to.setKeyHash(view_data(node.key_hash));
+  to.setKeyHash(data_of(node.key_hash));
   write_names(node.missing_groups, to.initMissingGroups(list_size(node.missing_groups)));
   to.setIsWitness(node.is_witness);
   write_names(node.file_keys, to.initFileKeys(list_size(node.file_keys)));
@@ -219,7 +216,7 @@ work_hold read_hold(message::ClusterView::Hold::Reader from) {
 }
 
 void write_token(const join_token& token, message::ClusterView::Token::Builder to) {
-  to.setSecretHash(view_data(token.secret_hash));
+  to.setSecretHash(data_of(token.secret_hash));
   to.setExpiresAtMillis(token.expires_at_ms);
   to.setReplaces(token.replaces);
   to.setCreator(token.creator);
@@ -286,7 +283,7 @@ std::string encode_view(const cluster_view& view) {
   }
   to.setAuthorityId(view.authority_id);
   to.setAreMovesPaused(view.are_moves_paused);
-  to.setSchemas(view_data(view.schemas.get()));
+  to.setSchemas(data_of(view.schemas.get()));
   to.setFileHash(view.file_hash);
   if (view.hold != work_hold{}) write_hold(view.hold, to.initHold());
   to.setIsUpgraded(view.is_upgraded);
@@ -305,7 +302,7 @@ std::string encode_view(const cluster_view& view) {
 
 result<cluster_view> decode_view(std::string_view bytes) {
   try {
-    kj::ArrayInputStream in{view_data(bytes)};
+    kj::ArrayInputStream in{data_of(bytes)};
     capnp::PackedMessageReader reader{in};
     const auto from = reader.getRoot<message::ClusterView>();
     if (from.getFormat() > view_format)

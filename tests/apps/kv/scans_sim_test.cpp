@@ -21,7 +21,7 @@ constexpr int stable_key_count = 6000;
 reply submit(understudy::simulated_cluster& cluster, const std::string& at, const words& command) {
   return cluster.client_at(at).call<Command, Reply>([&](Command::Builder to) {
     auto into = to.initArguments(static_cast<unsigned>(command.size()));
-    for (unsigned i = 0; i < command.size(); ++i) into.set(i, as_data(command[i]));
+    for (unsigned i = 0; i < command.size(); ++i) into.set(i, understudy::data_of(command[i]));
   });
 }
 

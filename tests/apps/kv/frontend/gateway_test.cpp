@@ -41,7 +41,7 @@ class Gateway : public testing::Test {
   std::future<understudy::call_outcome> start(const std::vector<std::string>& command) {
     auto body = std::make_shared<capnp::MallocMessageBuilder>();
     auto into = body->initRoot<Command>().initArguments(static_cast<unsigned>(command.size()));
-    for (unsigned i = 0; i < command.size(); ++i) into.set(i, as_data(command[i]));
+    for (unsigned i = 0; i < command.size(); ++i) into.set(i, understudy::data_of(command[i]));
     auto promise = std::make_shared<std::promise<understudy::call_outcome>>();
     auto outcome = promise->get_future();
     understudy::post(gateway_,

@@ -3,6 +3,7 @@
 #include <understudy/record.hpp>
 
 #include "actors/replication/multi_writer/crdt/lww_fields.hpp"
+#include "messages/text.hpp"
 #include "runtime/core/strings.hpp"
 
 #include <algorithm>
@@ -30,8 +31,7 @@ void set_counter_value(std::int64_t number, capnp::StructSchema::Field counter,
   if (counter.getType().isText())
     record.set(counter, capnp::Text::Reader{printed.c_str(), printed.size()});
   else if (counter.getType().isData())
-    record.set(counter, capnp::Data::Reader{reinterpret_cast<const kj::byte*>(printed.data()),
-                                            printed.size()});
+    record.set(counter, data_of(printed));
   else
     record.set(counter, number);
 }

@@ -2,9 +2,9 @@
 
 #include <understudy/config_reader.hpp>
 
+#include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/health_checks/check_reader.hpp"
 
-#include <arpa/inet.h>
 #include <functional>
 #include <map>
 #include <optional>
@@ -16,12 +16,6 @@ namespace {
 
 constexpr std::int64_t day_s = 86'400;
 constexpr std::size_t backends_max = 1000;
-
-bool is_ip_address(const std::string& text) {
-  in6_addr parsed{};
-  return inet_pton(AF_INET, text.c_str(), &parsed) == 1 ||
-         inet_pton(AF_INET6, text.c_str(), &parsed) == 1;
-}
 
 std::string read_name(const understudy::toml_reader& from, const char* key,
                       const std::string& name) {
@@ -63,7 +57,8 @@ std::optional<understudy::dns::name_server> name_server_of(
   const auto listed = public_addresses.find(node.name);
   auto address = listed != public_addresses.end() ? listed->second : node.frontends.at("dns").host;
   if (address == "localhost") address = "127.0.0.1";
-  if (address == "0.0.0.0" || address == "::" || !is_ip_address(address)) return std::nullopt;
+  if (address == "0.0.0.0" || address == "::" || !understudy::is_ip_address(address))
+    return std::nullopt;
   return understudy::dns::name_server{"ns-" + node.name, address};
 }
 
@@ -143,7 +138,7 @@ understudy::dns::backend read_backend(const understudy::toml_reader& from,
       from.fail("name", "\"" + name + "\" exceeds the maximum name length (253)");
   auto address = understudy::parse_endpoint(from.string("address"));
   if (!address) from.fail("address", address.error().text);
-  if (!is_ip_address(address->host))
+  if (!understudy::is_ip_address(address->host))
     from.fail("address", "\"" + address->host +
                              "\" must be an IP address, because DNS answers contain this address");
   b.address = address->host;

@@ -14,21 +14,17 @@ namespace {
 /// contain secrets and payloads.
 void name_server(span& named, std::string_view url) {
   std::int64_t port = url.starts_with("https") ? 443 : 80;
-
-  // Reduce `scheme://user@host:port/path` to `host:port`. Without an '@', npos + 1 is 0.
-  url.remove_prefix(url.find("//") + 2);
-  url = url.substr(0, url.find_first_of("/?#"));
-  url.remove_prefix(url.rfind('@') + 1);
+  auto host = host_of_url(url);
 
   // An IPv6 address has colons of its own, and stands in brackets.
-  if (const auto colon = url.rfind(':'); colon != url.npos && !url.ends_with(']')) {
-    port = std::strtoll(std::string{url.substr(colon + 1)}.c_str(), nullptr, 10);
-    url = url.substr(0, colon);
+  if (const auto colon = host.rfind(':'); colon != host.npos && !host.ends_with(']')) {
+    port = std::strtoll(host.c_str() + colon + 1, nullptr, 10);
+    host.resize(colon);
   }
-  if (url.starts_with('[')) url = url.substr(1, url.size() - 2);
+  if (host.starts_with('[')) host = host.substr(1, host.size() - 2);
 
   // The attribute names are those of OpenTelemetry.
-  named.attributes["server.address"] = std::string{url};
+  named.attributes["server.address"] = std::move(host);
   named.attributes["server.port"] = port;
 }
 

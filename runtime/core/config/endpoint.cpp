@@ -104,8 +104,12 @@ bool is_wildcard(const endpoint& address) {
   return address.host == "0.0.0.0" || address.host == "::";
 }
 
+bool is_ip_address(const std::string& host) {
+  return is_ipv4(host) || is_ipv6(host);
+}
+
 bool has_host_name(const endpoint& address) {
-  return !is_ipv4(address.host) && !is_ipv6(address.host);
+  return !is_ip_address(address.host);
 }
 
 std::string without_final_dot(std::string host) {

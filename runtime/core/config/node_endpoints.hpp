@@ -18,6 +18,8 @@ inline bool serves_http(const node_config& node) {
 
 /// Returns true if the host is 0.0.0.0 or ::, which stand for every address of a machine.
 bool is_wildcard(const endpoint& address);
+/// Returns true if `host` is an IPv4 address, or an IPv6 address without brackets.
+bool is_ip_address(const std::string& host);
 /// Returns true if the host is a DNS name, and false if the host is an IP address.
 bool has_host_name(const endpoint& address);
 /// Returns `host` without the final dot of an absolute DNS name. Certificates and comparisons use

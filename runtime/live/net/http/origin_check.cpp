@@ -6,8 +6,6 @@
 #include "runtime/node/settings/node_settings.hpp"
 
 #include <algorithm>
-#include <arpa/inet.h>
-#include <array>
 #include <string_view>
 
 namespace understudy {
@@ -20,12 +18,6 @@ std::string host_without_port(std::string_view authority) {
   auto host = authority.substr(0, authority.rfind(':'));
   if (host.ends_with('.')) host.remove_suffix(1);
   return std::string{host};
-}
-
-bool is_ip_address(const std::string& host) {
-  std::array<unsigned char, 16> bytes{};
-  return ::inet_pton(AF_INET, host.c_str(), bytes.data()) == 1 ||
-         ::inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1;  // "::ffff:10.0.0.1" has dots
 }
 
 std::string host_header_of(const http_headers& headers) {

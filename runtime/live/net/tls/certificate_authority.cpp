@@ -11,6 +11,7 @@
 
 #include "runtime/live/net/tls/certificate_authority.hpp"
 
+#include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/strings.hpp"
 #include "runtime/core/transport/posix_error.hpp"
 #include "runtime/core/transport/socket.hpp"
@@ -286,12 +287,8 @@ status check_name_constraints(const std::string& certificate, const std::string&
 /// Returns the extensions of a node's or a user's certificate.
 extension_list extensions_for(const certificate_request& request) {
   std::string names;
-  for (const auto& name : request.names) {
-    in6_addr parsed{};
-    const bool is_ip = ::inet_pton(AF_INET, name.c_str(), &parsed) == 1 ||
-                       ::inet_pton(AF_INET6, name.c_str(), &parsed) == 1;
-    names += std::string{names.empty() ? "" : ","} + (is_ip ? "IP:" : "DNS:") + name;
-  }
+  for (const auto& name : request.names)
+    names += std::string{names.empty() ? "" : ","} + (is_ip_address(name) ? "IP:" : "DNS:") + name;
   return {{NID_basic_constraints, "critical,CA:FALSE"},
           {NID_key_usage, "critical,digitalSignature"},
           {NID_ext_key_usage,

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <vector>
 
 namespace understudy {
 
@@ -36,6 +37,18 @@ inline std::string to_lower(std::string_view text) {
 
 inline bool equals_ignoring_case(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, [](char x, char y) { return ascii_lower(x) == ascii_lower(y); });
+}
+
+/// Joins names as in "a, b and c". `conjunction` stands before the last name.
+inline std::string join_names(const std::vector<std::string>& names,
+                              std::string_view conjunction = "and") {
+  std::string text;
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    const bool is_last = i + 1 == names.size();
+    if (i > 0) text += is_last ? " " + std::string{conjunction} + " " : ", ";
+    text += names[i];
+  }
+  return text;
 }
 
 /// Removes the number at the start of `text`, and returns it. Returns nullopt if there is none, or

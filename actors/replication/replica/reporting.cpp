@@ -1,6 +1,8 @@
 #include "actors/replication/replica/reporting.hpp"
 
 #include <capnp/schema.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <chrono>
 
@@ -17,12 +19,7 @@ std::string_view role_name(message::Role role) {
 
 std::string waiting_for_nodes_text(const std::vector<std::string>& missing,
                                    const std::string& reason) {
-  std::string text = "waits for ";
-  for (std::size_t i = 0; i < missing.size(); ++i) {
-    if (i > 0) text += ", ";
-    text += missing[i];
-  }
-  return text + ": " + reason;
+  return fmt::format("waits for {}: {}", fmt::join(missing, ", "), reason);
 }
 
 std::string no_data_text(const std::string& service) {

@@ -103,12 +103,7 @@ std::string closest_match(std::string_view word, const std::vector<std::string>&
 }
 
 std::string join_with_or(const std::vector<std::string>& words) {
-  std::string text;
-  for (std::size_t i = 0; i < words.size(); ++i) {
-    if (i > 0) text += i + 1 == words.size() ? " or " : ", ";
-    text += words[i];
-  }
-  return text;
+  return join_names(words, "or");
 }
 
 std::string toml_reader::dotted_key(std::string_view key) const {

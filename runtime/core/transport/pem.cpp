@@ -4,6 +4,7 @@
 #include "runtime/core/transport/posix_error.hpp"
 #include "runtime/core/transport/socket.hpp"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <openssl/err.h>
@@ -169,12 +170,7 @@ std::int64_t issue_time_ms(const X509* certificate) {
 }
 
 std::string utc_text(std::int64_t seconds) {
-  const std::time_t time = seconds;
-  std::tm parts{};
-  std::array<char, 32> text{};
-  if (::gmtime_r(&time, &parts) != nullptr)
-    std::strftime(text.data(), text.size(), "%Y-%m-%dT%H:%M:%SZ", &parts);
-  return text.data();
+  return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(std::time_t{seconds}));
 }
 
 std::string describe_verify_error(X509_STORE_CTX* context) {

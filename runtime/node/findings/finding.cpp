@@ -174,14 +174,4 @@ finding::finding(finding_code kind, std::vector<std::string> names, const std::s
                  const std::string& advice)
     : finding(kind, std::move(names), statement, advice, {statement, advice}) {}
 
-std::string join_names(const std::vector<std::string>& names, std::string_view conjunction) {
-  std::string text;
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    const bool is_last = i + 1 == names.size();
-    if (i > 0) text += is_last ? " " + std::string{conjunction} + " " : ", ";
-    text += names[i];
-  }
-  return text;
-}
-
 }  // namespace understudy

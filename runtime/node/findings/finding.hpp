@@ -11,6 +11,8 @@
 /// One table (finding.cpp) gives each code its level and its rank. Programs decide by the code,
 /// because the wording may change. CONTRIBUTING.md says how to add a finding.
 
+#include "runtime/core/strings.hpp"
+
 #include <optional>
 #include <span>
 #include <string>
@@ -68,8 +70,5 @@ namespace findings {
 using node_names = std::vector<std::string>;
 
 }  // namespace findings
-
-/// Joins names as in "a, b and c". `conjunction` stands before the last name.
-std::string join_names(const std::vector<std::string>& names, std::string_view conjunction = "and");
 
 }  // namespace understudy

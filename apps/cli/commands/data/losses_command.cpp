@@ -4,14 +4,13 @@
 #include "apps/cli/commands/data/replay_command.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/json/json.hpp"
+#include "runtime/core/transport/pem.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 
 #include <capnp/message.h>
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <ctime>
 #include <utility>
 
 #include "actors/admin/http/api.capnp.h"
@@ -19,11 +18,6 @@
 namespace understudy {
 
 namespace {
-
-std::string format_time(std::int64_t wall_ms) {
-  const auto seconds = static_cast<std::time_t>(wall_ms / 1000);
-  return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(seconds));
-}
 
 void write_loss(message::LossList::Entry::Builder out, const listed_loss& entry) {
   out.setState(std::string{to_string(entry.state)});
@@ -84,7 +78,7 @@ void print_table(const loss_list& list) {
     const auto& lost = entry.record;
     const auto state = to_string(entry.state) + (lost.is_partial ? " in part" : "");
     print_line("{}  {}  {}  {}  epoch {} entry {}  from {} at {}{}  {}  keys {}  ({})",
-               format_time(lost.lost_at_ms), group_name(lost.service, lost.partition),
+               utc_text(lost.lost_at_ms / 1000), group_name(lost.service, lost.partition),
                to_string(lost.kind), state, lost.key.epoch.value, lost.key.index.value,
                lost.origin_node, lost.node, entry.is_copy() ? " (copy)" : "",
                decode_request(entry).name, format_keys(entry), lost.reason);

@@ -206,11 +206,9 @@ class gateway final : public node_actor {
 }  // namespace
 
 void count_request(const node_context& node, std::string_view service,
-                   std::optional<std::uint64_t> counted_as, request_result result,
-                   duration latency) {
+                   std::optional<std::uint64_t> counted_as, request_result result) {
   if (!counted_as) return;
-  const request_sample sample{node.telemetry->series_of_type(service, *counted_as), result,
-                              latency};
+  const request_sample sample{node.telemetry->series_of_type(service, *counted_as), result, {}};
   node.telemetry->record({&sample, 1});
 }
 

@@ -84,8 +84,7 @@ inline std::uint64_t entity_call_type(std::string_view entity, std::uint64_t typ
 /// Counts a request to `service` that did not pass through the gateway's client as one request.
 /// Does nothing for an internal request or an unknown service. Thread-safe.
 void count_request(const node_context& node, std::string_view service,
-                   std::optional<std::uint64_t> counted_as, request_result result,
-                   duration latency = {});
+                   std::optional<std::uint64_t> counted_as, request_result result);
 
 /// Independent requests. Consecutive requests with equal options share one SubmitBatch per
 /// partition.

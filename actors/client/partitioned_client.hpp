@@ -96,9 +96,6 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   /// Returns the handlers that the host must add to its dispatch table.
   std::vector<typed_handler> handlers();
 
-  /// Returns the number of partitions of the service.
-  std::uint32_t partitions() const { return partitions_; }
-
   /// Submits `count` requests, split into one batch per partition. See service_client::submit().
   /// The outcome callback runs before this function returns only for requests that are rejected as
   /// overloaded, or as malformed because `route` returned an error.

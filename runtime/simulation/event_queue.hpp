@@ -44,7 +44,6 @@ struct event {
 class event_queue {
  public:
   bool empty() const { return heap_.empty(); }
-  std::size_t size() const { return heap_.size(); }
   duration next_time() const { return heap_.front().time; }
 
   void push(duration time, event e);

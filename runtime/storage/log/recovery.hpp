@@ -36,7 +36,6 @@ namespace understudy {
 
 /// The result of scanning one segment file.
 struct scanned_segment {
-  bool has_header = false;  ///< True if the segment starts with a valid header record.
   segment_header header;
   std::uint64_t end = 0;                ///< Offset just past the last valid record.
   std::uint64_t last_group_offset = 0;  ///< Offset of the last valid group commit.

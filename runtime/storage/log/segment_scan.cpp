@@ -110,7 +110,6 @@ result<scanned_segment> scan_segment(std::span<const std::byte> bytes, const seg
       if (!header || header->number != name.number)
         return corrupted_at(path, 0, "the segment's header belongs to another file");
       scanned.header = *header;
-      scanned.has_header = true;
       last_vote =
           log_record{record_kind::vote, header->vote_candidate.value, header->vote_epoch, {}, {}};
     }

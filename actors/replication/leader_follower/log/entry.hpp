@@ -71,10 +71,6 @@ struct entry_content {
     return std::string_view{async_bodies}.substr(request.body_begin,
                                                  request.body_end - request.body_begin);
   }
-  bool empty() const {
-    return changes.empty() && outcomes.empty() && sessions.empty() && members.empty() &&
-           marks.empty();
-  }
 };
 
 /// Encodes an entry. The entry's idempotency keys last for `idempotency_seconds`.

@@ -157,7 +157,6 @@ class base_vector_set {
   /// Replicas with equal sets choose the same base vector.
   base_vector_ptr preferred() const;
 
-  bool empty() const { return vectors_.empty(); }
   void encode(std::string& out) const;
   /// Decodes the output of encode() from the front of `input`, and advances `input`. Returns
   /// nullopt if the input is malformed.

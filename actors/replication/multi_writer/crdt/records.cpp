@@ -232,8 +232,7 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
     conflicts->push_back({.kind = conflict_kind::erased_updated,
                           .key = std::string{record_change.key},
                           .incoming = writer_entry.id,
-                          .existing = {},
-                          .winner_id = writer_entry.id});
+                          .existing = {}});
 
   if (delta != nullptr) {
     record_cells.apply(*delta, writer_entry, tag, tag_resolver());
@@ -281,8 +280,7 @@ std::optional<conflict> record_store::find_cell_conflict(const cell_map& record_
     return conflict{.kind = conflict_kind::updated_both,
                     .key = {},  // The caller sets the key.
                     .incoming = writer_entry.id,
-                    .existing = siblings_.dot_of(concurrent.tag),
-                    .winner_id = siblings_.dot_of(each.siblings.front().tag)};
+                    .existing = siblings_.dot_of(concurrent.tag)};
   }
   return std::nullopt;
 }
@@ -299,8 +297,7 @@ std::optional<conflict> record_store::find_overridden_write(const cell_map& reco
     return written == found->siblings.end() ? nullptr : &*written;
   };
   const auto conflict_with = [&](std::uint64_t other) {
-    return conflict{
-        conflict_kind::updated_both, {}, writer_entry.id, siblings_.dot_of(other), writer_entry.id};
+    return conflict{conflict_kind::updated_both, {}, writer_entry.id, siblings_.dot_of(other)};
   };
   const auto* value = written_to({});
   const auto* renewed = written_to(renewal_cell_id);
@@ -332,7 +329,7 @@ std::optional<conflict> record_store::find_undone_removal(const entry& writer_en
     for (auto found = removals_.lower_bound({hash, origin_id{}});
          found != removals_.end() && found->first.first == hash; ++found)
       if (!writer_entry.supersedes({found->first.second, found->second}))
-        return conflict{conflict_kind::erased_updated, {}, writer_entry.id, {}, writer_entry.id};
+        return conflict{conflict_kind::erased_updated, {}, writer_entry.id, {}};
   }
   return std::nullopt;
 }
@@ -414,10 +411,8 @@ void record_store::change_value(const entry& writer_entry, const change& record_
   const bool cleared = std::ranges::any_of(clears_.dots(), [&](const dot& each) {
     return each != writer_entry.id && !writer_entry.context.covers(each);
   });
-  conflicts->push_back(
-      {classify_conflict(record_change, !concurrent.none(), cleared),
-       std::string{record_change.key}, writer_entry.id, concurrent,
-       scratch_siblings_.empty() ? dot{} : siblings_.dot_of(scratch_siblings_.front().tag)});
+  conflicts->push_back({classify_conflict(record_change, !concurrent.none(), cleared),
+                        std::string{record_change.key}, writer_entry.id, concurrent});
 }
 
 /// Removes from every record the versions that the entry has observed. `context_covers_all` is true
@@ -694,7 +689,7 @@ void record_store::append_sibling_conflicts(std::string_view key,
       if (each.siblings[i].value.empty() && !each.id.empty()) continue;
       const auto newest = siblings_.dot_of(each.siblings.front().tag);
       out.push_back({conflict_kind::updated_both, std::string{key}, newest,
-                     siblings_.dot_of(each.siblings[i].tag), newest});
+                     siblings_.dot_of(each.siblings[i].tag)});
     }
 }
 

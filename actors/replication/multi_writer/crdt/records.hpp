@@ -50,8 +50,6 @@ struct conflict {
   /// Id of the record version that is concurrent with `incoming`. None if another write had erased
   /// that version.
   dot existing;
-  /// Id of the record version that reads now return. None if the record no longer exists.
-  dot winner_id;
   /// True if the conflicting log entry arrived late: the entry's writer had not yet seen some
   /// entries that every replica has applied by now.
   bool is_late = false;

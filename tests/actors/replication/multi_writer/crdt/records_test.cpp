@@ -74,7 +74,6 @@ TEST(Records, NewestConcurrentVersionWins) {
   ASSERT_EQ(b.conflicts.size(), 1u);
   EXPECT_EQ(b.conflicts[0].kind, conflict_kind::created_both);
   EXPECT_EQ(b.conflicts[0].existing, (dot{{2}, 1}));
-  EXPECT_EQ(b.conflicts[0].winner_id, (dot{{1}, 1}));
 }
 
 TEST(Records, HigherNodeNameWinsOnEqualTimestamps) {
@@ -205,7 +204,6 @@ TEST(Records, ReportConflictsWhenMergingASnapshotChunk) {
   ASSERT_EQ(found_conflicts.size(), 1u);
   EXPECT_EQ(found_conflicts[0].key, "k");
   EXPECT_EQ(found_conflicts[0].existing, (dot{{1}, 3}));
-  EXPECT_EQ(found_conflicts[0].winner_id, (dot{{2}, 1}));
   ASSERT_TRUE(a.records.merge_chunk(chunk, &found_conflicts));
   EXPECT_EQ(found_conflicts.size(), 1u);
 }

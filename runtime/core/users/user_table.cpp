@@ -133,13 +133,6 @@ user read_user_entry(const std::string& name, const toml_reader& from) {
   return entry;
 }
 
-/// Returns true if some user has the role `operate` and a secret.
-bool has_operator_with_secret(const user_table& table) {
-  return std::ranges::any_of(table.users(), [](const auto& each) {
-    return each.second.role == user_role::operate && !each.second.secret_hashes.empty();
-  });
-}
-
 }  // namespace
 
 const char* name_of(user_role role) {
@@ -261,6 +254,12 @@ bool user_table::has_operator() const {
       users_, [](const auto& each) { return each.second.role == user_role::operate; });
 }
 
+bool user_table::has_operator_with_secret() const {
+  return std::ranges::any_of(users_, [](const auto& each) {
+    return each.second.role == user_role::operate && !each.second.secret_hashes.empty();
+  });
+}
+
 std::optional<login> user_table::log_in(std::string_view name, std::string_view secret) const {
   if (secret.size() < secret_bytes_min) return std::nullopt;
   const auto hash = hash_secret(secret);
@@ -317,7 +316,8 @@ result<std::string> revise_users(const std::string& previous, const std::string&
   // Do not lock the operators out. An operator without a secret may have a certificate, but the
   // cluster cannot know that.
   const bool loses_operator = before->has_operator() && !after->has_operator();
-  const bool loses_secret = has_operator_with_secret(*before) && !has_operator_with_secret(*after);
+  const bool loses_secret =
+      before->has_operator_with_secret() && !after->has_operator_with_secret();
   if (!is_forced && (loses_operator || loses_secret))
     return failure{errc::not_permitted, last_operator_text};
 

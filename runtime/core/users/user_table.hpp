@@ -105,6 +105,8 @@ class user_table {
   bool restricts_anonymous() const { return anonymous_.role != user_role::operate; }
   /// Returns true if a user has the role `operate`.
   bool has_operator() const;
+  /// Returns true if a user has the role `operate` and a secret.
+  bool has_operator_with_secret() const;
   /// Adds `entry`. Fails with `errc::invalid_input` if the entry is invalid, if another user has
   /// the same name or secret, or if the table is full.
   status add(user entry);

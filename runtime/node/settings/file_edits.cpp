@@ -199,12 +199,6 @@ user_table withdraw_users(user_table& granted, const user_table& before, const u
   return settled;
 }
 
-bool can_operate(const user_table& users) {
-  return std::ranges::any_of(users.users(), [](const auto& each) {
-    return each.second.role == user_role::operate && !each.second.secret_hashes.empty();
-  });
-}
-
 /// Adds the users of `after` to `granted`, with only the secrets that `before` lacks. An older
 /// secret may be one that the cluster has withdrawn.
 void add_new_logins(user_table& granted, const user_table& before, const user_table& after) {
@@ -257,8 +251,8 @@ edited_access apply_file_edit(const file_edit& edit, const access_texts& cluster
   const bool is_file_valid = static_cast<bool>(user_table::parse(edit.after.users, file));
 
   // The operator must be able to log in for the steps.
-  const bool locks_out =
-      out.is_stricter() && out.rules.anonymous != user_role::operate && !can_operate(*granted);
+  const bool locks_out = out.is_stricter() && out.rules.anonymous != user_role::operate &&
+                         !granted->has_operator_with_secret();
   const bool lacks_operator = locks_out && !granted->has_operator();
   if (locks_out) add_new_logins(*granted, before, after);
   if (!locks_out && is_file_valid) out.settled.users = settled.to_toml();

@@ -60,6 +60,21 @@ namespace understudy {
 namespace detail {
 /// @internal Returns `code`. Throws std::invalid_argument if it is no valid code of a rejection.
 std::string checked_error_code(std::string code);
+
+/// @internal Decodes each of `inputs` as a `T`, and returns the encoded result of `merge`.
+template <class T, class Merge>
+std::string merge_messages(const Merge& merge, const std::vector<std::string_view>& inputs) {
+  std::vector<std::unique_ptr<capnp::FlatArrayMessageReader>> messages;
+  std::vector<typename T::Reader> readers;
+  for (const auto bytes : inputs) {
+    messages.push_back(
+        std::make_unique<capnp::FlatArrayMessageReader>(as_words(bytes), record_reader_options()));
+    readers.push_back(messages.back()->template getRoot<T>());
+  }
+  capnp::MallocMessageBuilder merged;
+  detail::run_merge(merge, readers, merged.initRoot<T>());
+  return to_bytes(merged);
+}
 }  // namespace detail
 
 /// The exception that a handler throws to reject its request. The client receives the exception's
@@ -244,16 +259,7 @@ class service {
   service& merge(Merge merge) {
     kinds_->set_merge(capnp::Schema::from<T>(),
                       [merge](const std::vector<std::string_view>& siblings) {
-                        std::vector<std::unique_ptr<capnp::FlatArrayMessageReader>> messages;
-                        std::vector<typename T::Reader> readers;
-                        for (const auto bytes : siblings) {
-                          messages.push_back(std::make_unique<capnp::FlatArrayMessageReader>(
-                              as_words(bytes), record_reader_options()));
-                          readers.push_back(messages.back()->template getRoot<T>());
-                        }
-                        capnp::MallocMessageBuilder merged;
-                        detail::run_merge(merge, readers, merged.initRoot<T>());
-                        return to_bytes(merged);
+                        return detail::merge_messages<T>(merge, siblings);
                       });
     return *this;
   }
@@ -534,16 +540,7 @@ partitioning make_partitioning(const service& target, std::uint32_t partitions);
 template <class Reply, class Merge>
 key_set all_partitions(Merge merge) {
   return {.merge_replies = [merge](const std::vector<std::string_view>& replies) {
-    std::vector<std::unique_ptr<capnp::FlatArrayMessageReader>> messages;
-    std::vector<typename Reply::Reader> readers;
-    for (const auto bytes : replies) {
-      messages.push_back(std::make_unique<capnp::FlatArrayMessageReader>(as_words(bytes),
-                                                                         record_reader_options()));
-      readers.push_back(messages.back()->template getRoot<Reply>());
-    }
-    capnp::MallocMessageBuilder merged;
-    detail::run_merge(merge, readers, merged.initRoot<Reply>());
-    return to_bytes(merged);
+    return detail::merge_messages<Reply>(merge, replies);
   }};
 }
 

@@ -18,6 +18,7 @@
 #include "actors/heartbeat/clock_skew_monitor.hpp"
 #include "actors/heartbeat/phi_accrual.hpp"
 #include "actors/heartbeat/speed_monitor.hpp"
+#include "messages/text.hpp"
 #include "runtime/node/cluster/node_discovered.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/crashes/crash_ledger.hpp"

@@ -69,8 +69,8 @@ void report_instance_end(const caf::actor& proxy, std::uint64_t instance, const 
 
 /// Spawns the proxy for `actors`. If the node has a heartbeat monitor, it must be running. A proxy
 /// that replaces another one must get the same `notices`.
-caf::actor spawn_actor_proxy(caf::actor_system& system, const node_ptr& node,
-                             std::vector<proxied_actor> actors,
-                             std::shared_ptr<ending_notices> notices);
+caf::actor spawn_actor_proxy(
+    caf::actor_system& system, const node_ptr& node, std::vector<proxied_actor> actors,
+    std::shared_ptr<ending_notices> notices = std::make_shared<ending_notices>());
 
 }  // namespace understudy

@@ -42,7 +42,7 @@ constexpr duration start_poll_interval = std::chrono::milliseconds{50};
 /// How long the start of the actors may take before that counts as a problem.
 constexpr duration usual_start_time = std::chrono::seconds{5};
 /// How long a report of another node counts, so that two reports may be lost.
-constexpr duration report_lifetime = 3 * file_check_interval;
+constexpr duration news_lifetime = 3 * file_check_interval;
 
 actor_key settings_agent_key() {
   return actor_key_of("settings agent");
@@ -400,7 +400,7 @@ class settings_agent final : public node_actor {
   /// nodes, and that wait begins anew while another node is away. A node is away from the beginning
   /// of its stop until its replicas have caught up, which can take longer than a turn.
   bool has_turn_to_restart(const cluster_view& view, unsigned rounds) {
-    const auto lifetime = std::max<duration>(report_lifetime, node().timing.heartbeat_timeout);
+    const auto lifetime = std::max<duration>(news_lifetime, node().timing.heartbeat_timeout);
     const bool is_any_away = now() - node().observed->peer_away_at < lifetime;
     if (is_any_away || !restart_wanted_since_) restart_wanted_since_ = now();
     const auto position = std::ranges::find(view.nodes, node().id, &peer::id) - view.nodes.begin();
@@ -539,7 +539,7 @@ class settings_agent final : public node_actor {
       if (rollout_position(each) != own) has_other_machine = true;
       const auto heard = problems_heard_at_.find(each.id);
       const bool has_problem =
-          heard != problems_heard_at_.end() && now() - heard->second < report_lifetime;
+          heard != problems_heard_at_.end() && now() - heard->second < news_lifetime;
       if (has_problem && rollout_position(each) > own) return false;
     }
     return has_other_machine;

@@ -94,11 +94,11 @@ void print_entity(const json& report) {
 
 bool has_step(const app& application, const std::string& path, const std::string& name) {
   for (const auto& service : application.services)
-    for (const auto& entity : service.receivers())
+    for (const auto& entity : service.receivers()) {
+      if (fmt::format("{}/{}", service.name(), entity.name) != path) continue;
       for (const auto& step : entity.steps)
-        if (service.name() + "/" + entity.name == path &&
-            (step.name == name || step.stored_name == name))
-          return true;
+        if (step.name == name || step.stored_name == name) return true;
+    }
   return false;
 }
 

@@ -15,7 +15,7 @@ add_subdirectory(support)
 understudy_test(runtime_test LABEL unit
                 FOLDERS messages runtime/config_file runtime/core runtime/node runtime/service runtime/storage runtime/supervision tidy)
 target_compile_definitions(runtime_test PRIVATE SOURCE_FOLDER="${PROJECT_SOURCE_DIR}")
-understudy_test(ports_test LABEL unit FOLDERS runtime/live runtime/ports runtime/simulation)
+understudy_test(ports_test LABEL unit FOLDERS runtime/live runtime/ports runtime/simulation LINK understudy::health_checks)
 understudy_test(patterns_test LABEL sim FOLDERS actors/client actors/failover actors/health_checker actors/heartbeat actors/replication
                 UNIT actors/client actors/failover/active_active/dns actors/failover/active_active/dns/server
                      actors/health_checker actors/heartbeat actors/replication/leader_follower actors/replication/losses

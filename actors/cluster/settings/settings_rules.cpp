@@ -201,7 +201,8 @@ file_age age_of(const start_plan& plan, const cluster_view& view, node_id node) 
 
 /// Applies `change` to `view`, whose settings are `stored`, and places the `groups` that it lacks.
 status apply_change(cluster_view& view, const shared_settings& stored, const shared_change& change,
-                    placement_list groups = {}, const std::optional<vote_time>& slowest = {}) {
+                    placement_list groups = {},
+                    const std::optional<vote_time>& slowest = vote_time{}) {
   const bool allows_monitor = view.is_upgraded || uses_monitor_role(view, stored);
   const auto next =
       change.settings.empty() ? stored : with_removed_services(change.settings, stored);

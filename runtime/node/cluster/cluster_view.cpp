@@ -1,7 +1,6 @@
 #include "runtime/node/cluster/cluster_view.hpp"
 
 #include "runtime/core/ensure.hpp"
-#include "runtime/core/transport/tls_credentials.hpp"
 
 #include <algorithm>
 
@@ -69,7 +68,7 @@ bool cluster_view::is_dropped(std::string_view group) const {
 }
 
 bool cluster_view::is_revoked(const peer& node) const {
-  const auto prefix = node_certificate_name("", node.name);
+  const auto prefix = node.name + ".node.";  // See peer::certificate_name.
   const auto revoked = revoked_names.lower_bound(prefix);
   const bool is_named = revoked != revoked_names.end() && revoked->first.starts_with(prefix);
   if (!is_named || !node.file_keys.empty()) return false;

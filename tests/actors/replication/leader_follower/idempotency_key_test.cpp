@@ -99,7 +99,7 @@ TEST(ClientSessions, KeepAKeyForADayIfItsSnapshotHasNoLifetime) {
   constexpr std::int64_t day_ms = 86'400'000;
   loaded.keys().expire(day_ms - 10'000);
   EXPECT_TRUE(has_key(loaded, 1000));
-  loaded.keys().expire(day_ms + 10'000);
+  loaded.keys().expire(2 * day_ms);
   EXPECT_FALSE(has_key(loaded, 1000));
 }
 

@@ -27,6 +27,7 @@ class RequestRunner : public testing::Test {
   RequestRunner() {
     context.ports.clock = std::make_shared<test::log_clock>();
     context.memory = std::make_shared<memory_limit>("a", std::make_shared<empty_memory>());
+    request.setType(1);  // Work without a type runs in the background, and may use the reserves.
     request.setIdempotencyKey(1);
   }
 

@@ -59,7 +59,7 @@ class Rules(unittest.TestCase):
 
     def test_settings_that_the_program_cannot_run_are_an_invalid_configuration(self):
         # systemd restarts a node after any other exit code.
-        for replication, error in (("leaderless", "service orders has"), ("leader-leader", "service orders has"), ("none", "on_each_node")):
+        for replication, error in (("leaderless", "service orders has"), ("leader-leader", "service orders has"), ("none", "is not leader")):
             with SecureCluster(sys.argv[1], "[service.orders]\n", "a") as other:
                 other.config.write_text(other.config.read_text().replace("[service.orders]", f'[service.orders]\nreplication = "{replication}"'))
                 for command in ("run", "cluster"):

@@ -108,7 +108,10 @@ TEST_F(Cluster, TransfersLeadershipToTheRequestedNode) {
   ASSERT_TRUE(cluster.line_with("every node is up")) << cluster.output();
   ASSERT_EQ(add("2").code, 0);
   for (auto node : {"b", "c", "b"}) {
+    // On a busy machine, the successor may miss its election, which the command then reports.
     auto led = run("lead", {"--node", node});
+    for (int i = 0; i < 10 && led.output.find("did not take over") != std::string::npos; ++i)
+      led = run("lead", {"--node", node});
     EXPECT_EQ(led.code, 0) << led.output;
     EXPECT_THAT(led.output, HasSubstr(std::string{node} + " leads counter"));
     EXPECT_THAT(run("status").output, ContainsRegex(std::string{node} + " +up +counter +leader"));

@@ -198,10 +198,13 @@ class rollback_drill {
       auto& node = cluster_.world().node(name);
       if (!node.running() || node.stopping()) return name + " is down\n  " + node.exit_message();
       const auto& settings = *node.context()->access.settings;
-      // A node cannot tell a `kill` during its first start with the good file from a crash. Its
-      // finding asks for a restart.
-      if (settings.step == file_action::report_refusal && settings.plan().failed_start &&
-          settings.plan().failed_start->error.empty()) {
+      // A node cannot tell a `kill` during its first start with the good settings from a crash that
+      // they have caused, whether they came from its file or from the cluster. Its finding asks for
+      // a restart.
+      const auto& failed_start = settings.plan().failed_start;
+      const bool avoids_them = settings.step == file_action::report_refusal ||
+                               settings.step == file_action::report_fallback;
+      if (avoids_them && failed_start && failed_start->error.empty()) {
         node.restart();
         return name + " has been restarted";
       }

@@ -120,25 +120,33 @@ backlog_usage entity_host::usage_of_backlog(const hosted_service& owner,
 backlog_table::node_report entity_host::report_backlogs() const {
   backlog_table::node_report report;
   for (const auto& each : services_) {
-    // A follower may have been left behind with a backlog that has long since drained.
-    if (!each.has_entities() || !leads_any_partition(each)) continue;
+    if (!each.has_entities()) continue;
     const auto has_room = [&](std::string_view entity) {
       return has_backlog_room(backlog_share_, usage_of_backlog(each, /*destination=*/"", entity));
     };
-    service_backlog backlog{!has_room(""), each.index.largest_backlog_holders(),
-                            each.index.fed_services()};
-    std::erase_if(backlog.full_entities, has_room);
+    service_backlog backlog{.fed_services = each.index.fed_services()};
+    if (leads_part_of_backlog(each)) {
+      backlog.is_full = !has_room("");
+      backlog.full_entities = each.index.largest_backlog_holders();
+      std::erase_if(backlog.full_entities, has_room);
+    }
     report[each.name()] = std::move(backlog);
   }
   return report;
 }
 
-bool entity_host::leads_any_partition(const hosted_service& owner) const {
+/// A follower may have been left behind with a backlog that has long since drained. A node thus
+/// reports a backlog only if it leads at least as much of it as an average partition holds. That is
+/// always so for the leader of the partition with the largest backlog.
+bool entity_host::leads_part_of_backlog(const hosted_service& owner) const {
+  std::uint64_t led_bytes = 0;
   for (std::uint32_t i = 0; i < owner.partitions; ++i) {
+    const auto bytes = owner.index.backlog_memory(i);
+    if (bytes == 0) continue;
     const auto replica = replica_key(owner.name(), {i, owner.partitions});
-    if (node_->observed->leaders.find(replica).leader == node_->id) return true;
+    if (node_->observed->leaders.find(replica).leader == node_->id) led_bytes += bytes;
   }
-  return false;
+  return led_bytes * owner.partitions >= owner.index.backlog_memory();
 }
 
 commit_hook entity_host::commit_observer(std::string_view service) const {

@@ -174,7 +174,7 @@ class entity_host {
   const node_context& node() const { return *node_; }
 
  private:
-  bool leads_any_partition(const hosted_service& owner) const;
+  bool leads_part_of_backlog(const hosted_service& owner) const;
 
   std::deque<hosted_service> services_;
   std::vector<detail::receiver_info> actors_;

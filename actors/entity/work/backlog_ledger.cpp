@@ -55,7 +55,7 @@ void backlog_ledger::update(std::uint32_t partition, const hidden_key& key,
   if (!may_be_backlog(key.section)) return;
   auto& charges = charges_.at(partition);
   const auto id = hash_(key.name) + static_cast<unsigned>(key.section);
-  if (const auto earlier = charges.extract(id)) refund(earlier.mapped());
+  if (const auto earlier = charges.extract(id)) refund(partition, earlier.mapped());
 
   if (!value) return;
   const stored_message work{*value};
@@ -76,6 +76,7 @@ void backlog_ledger::update(std::uint32_t partition, const hidden_key& key,
   charges.emplace(id, added);
   by_destination_[added.destination] += added.bytes;
   by_entity_[added.entity] += added.bytes;
+  by_partition_[partition] += added.bytes;
   bytes_ += added.bytes;
   if (bytes_ >= large_backlog_bytes) note_if_large(entity);
 }
@@ -89,22 +90,22 @@ void backlog_ledger::note_if_large(const std::string& entity) {
 }
 
 void backlog_ledger::reset(std::uint32_t partition) {
-  for (const auto& [id, each] : charges_.at(partition)) refund(each);
+  for (const auto& [id, each] : charges_.at(partition)) refund(partition, each);
   charges_.at(partition).clear();
 }
 
 backlog_usage backlog_ledger::usage(std::string_view destination, std::string_view entity) const {
-  const auto bytes_in = [this](const totals& held, std::string_view name) -> std::uint64_t {
+  const auto bytes_of = [this](const totals& held, std::string_view name) -> std::uint64_t {
     const auto found = held.find(hash_(name));
     return found == held.end() ? 0 : found->second;
   };
   return {.of_node = bytes_,
           .of_service = bytes_,
-          .of_destination = bytes_in(by_destination_, destination),
-          .of_entity = bytes_in(by_entity_, entity)};
+          .of_destination = bytes_of(by_destination_, destination),
+          .of_entity = bytes_of(by_entity_, entity)};
 }
 
-void backlog_ledger::refund(const charge& ended) {
+void backlog_ledger::refund(std::uint32_t partition, const charge& ended) {
   const auto subtract = [&ended](totals& held, std::uint64_t name) {
     auto& total = held.at(name);
     total -= ended.bytes;
@@ -112,6 +113,7 @@ void backlog_ledger::refund(const charge& ended) {
   };
   subtract(by_destination_, ended.destination);
   subtract(by_entity_, ended.entity);
+  by_partition_[partition] -= ended.bytes;
   bytes_ -= ended.bytes;
 }
 

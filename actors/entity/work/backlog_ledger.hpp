@@ -34,7 +34,8 @@ inline constexpr std::string_view dead_letter_destination = "dead letters";
 
 class backlog_ledger {
  public:
-  explicit backlog_ledger(std::uint32_t partitions) : charges_(partitions) {}
+  explicit backlog_ledger(std::uint32_t partitions)
+      : charges_(partitions), by_partition_(partitions) {}
 
   /// Records that the hidden record `key` of `partition` now has `value`, or was erased.
   void update(std::uint32_t partition, const hidden_key& key,
@@ -43,6 +44,7 @@ class backlog_ledger {
   void reset(std::uint32_t partition);
 
   std::uint64_t bytes() const { return bytes_; }
+  std::uint64_t bytes_in(std::uint32_t partition) const { return by_partition_.at(partition); }
   /// Returns the usage of `destination` and of the entity with the owner_name() `entity`, as if the
   /// node had no other service.
   backlog_usage usage(std::string_view destination, std::string_view entity) const;
@@ -62,11 +64,12 @@ class backlog_ledger {
   using totals = std::unordered_map<std::uint64_t, std::uint64_t>;
 
   void note_if_large(const std::string& entity);
-  void refund(const charge& ended);
+  void refund(std::uint32_t partition, const charge& ended);
 
   keyed_hash hash_;
   /// By partition, and then by the hash of the record's name.
   std::vector<std::unordered_map<std::uint64_t, charge>> charges_;
+  std::vector<std::uint64_t> by_partition_;
   totals by_destination_;
   totals by_entity_;
   std::uint64_t bytes_ = 0;

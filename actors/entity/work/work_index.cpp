@@ -450,6 +450,11 @@ std::uint64_t work_index::backlog_memory() const {
   return backlogs_.bytes();
 }
 
+std::uint64_t work_index::backlog_memory(std::uint32_t partition) const {
+  const std::lock_guard lock{mutex_};
+  return backlogs_.bytes_in(partition);
+}
+
 backlog_usage work_index::usage_of_backlog(std::string_view destination,
                                            std::string_view entity) const {
   const std::lock_guard lock{mutex_};

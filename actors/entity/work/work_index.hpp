@@ -196,6 +196,7 @@ class work_index {
                               bool is_effect) const;
   /// See backlog_ledger::bytes().
   std::uint64_t backlog_memory() const;
+  std::uint64_t backlog_memory(std::uint32_t partition) const;
   /// See backlog_ledger::usage().
   backlog_usage usage_of_backlog(std::string_view destination, std::string_view entity) const;
   /// See backlog_ledger::largest_holders().

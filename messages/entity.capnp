@@ -72,6 +72,7 @@ struct StoredMessage {
   sequenceNumber @40 :UInt64;  # For an effect that runs in order: see effect::sequence_number().
   nonce @41 :UInt64;         # For a timer: the random part of the ids of its handler's effects. 0 in release 0.1.0.
   hasThrown @42 :Bool;       # For a send to a plain actor: true if the last failed attempt has failed its instance.
+  origin @43 :UInt64;        # For a send of a message's handler: see origin_of(). Otherwise 0.
 
   enum Purpose {
     work @0;                 # For a handler of the program.

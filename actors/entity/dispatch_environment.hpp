@@ -107,8 +107,11 @@ class dispatch_environment {
   virtual bool is_reported_full(std::string_view /*service*/, const std::string& /*entity*/) const {
     return false;
   }
-  /// See backlog_table::find_full_service_behind().
-  virtual std::string find_full_service_behind(std::string_view /*service*/) const { return {}; }
+  /// See backlog_table::find_full_service_behind(). `sender` is an owner_name() in this service.
+  virtual std::string find_full_service_behind(std::string_view /*service*/,
+                                               std::string_view /*sender*/) const {
+    return {};
+  }
   /// See flow_admission.
   virtual bool admits_request(const std::string& /*entity*/) const { return true; }
   virtual void count_opened_request(const std::string& /*entity*/) {}

@@ -645,8 +645,8 @@ void entity_transaction::check_backlog(const staged_message& staged) {
       environment_.is_reported_full(staged.to.service, receiver))
     refuse(staged.to.service, "receiver's");
   // Neither will the handlers of the messages that it causes in further services.
-  const auto full_service = environment_.find_full_service_behind(staged.to.service);
-  if (!full_service.empty()) refuse(full_service, "service's");
+  const auto full_service = environment_.find_full_service_behind(staged.to.service, owner());
+  if (!full_service.empty()) refuse(full_service, "sender's or the service's");
 }
 
 // -- Committing
@@ -758,6 +758,8 @@ void entity_transaction::fill(const staged_message& staged,
   set_address(sent.initReceiver(), staged.to, staged.is_timer() ? run_.key : staged.key);
   sent.setType(type);
   sent.setBody(data_of(staged.body));
+  if (!staged.is_timer() && kind_of(input_.pending) == work_kind::message)
+    sent.setOrigin(origin_of(input_.pending));
 
   // The receiver answers if a step or an answer handler of the sender waits for that.
   sent.setNeedsHandler(!staged.is_timer() && entity_.find(type, /*is_answer=*/true) != nullptr);

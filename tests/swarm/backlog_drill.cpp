@@ -59,15 +59,15 @@ struct forwarder : entity<Exporter> {
 };
 
 /// The route `otherServices` leads from an intake over a courier to a forwarder, each in a service
-/// of its own.
+/// of its own. All intakes share one courier.
 struct courier : entity<Exporter> {
   using messages = list<Ship>;
-  void on(Ship::Reader row) { send(ref<forwarder>{key()}, row); }
+  void on(Ship::Reader row) { send(ref<forwarder>{row.getSender()}, row); }
 };
 
 struct intake : entity<Exporter> {
   using requests = list<Ship>;
-  void on(Ship::Reader row) { send(ref<courier>{key()}, row); }
+  void on(Ship::Reader row) { send(ref<courier>{"shared"}, row); }
 };
 
 struct origin : entity<Exporter> {
@@ -115,9 +115,9 @@ class drill {
     }
     auto problem = find_overdraft();
     if (problem.empty()) problem = find_stopped<bystander>(working_, /*count=*/2);
-    // Two messages ahead, nothing shows which calls will add to the backlog behind a bad row.
-    const bool shows_culprit = plan_.has_bad_row && plan_.route != Ship::Route::OTHER_SERVICES;
-    if (problem.empty() && shows_culprit) problem = find_stopped<origin>(failing_, 20);
+    const bool is_far = plan_.route == Ship::Route::OTHER_SERVICES;
+    if (problem.empty() && plan_.has_bad_row)
+      problem = is_far ? find_stopped<intake>(failing_, 20) : find_stopped<origin>(failing_, 20);
     return problem.empty() ? find_lasting_backlog() : problem;
   }
 

@@ -3,6 +3,7 @@
 #include "actors/entity/flows/awaited_sends.hpp"
 #include "actors/entity/work/outbox.hpp"
 #include "actors/entity/work/stored_work.hpp"
+#include "runtime/core/records/key_hash.hpp"
 
 namespace understudy::entities {
 
@@ -50,6 +51,19 @@ std::uint64_t backlog_overhead_bytes(const hidden_key& key, std::string_view ent
 
 }  // namespace
 
+std::uint64_t origin_id(std::string_view service, std::string_view owner) {
+  return key_hash(std::string{service}.append("/").append(owner));
+}
+
+std::uint64_t origin_of(message::StoredMessage::Reader sent) {
+  if (sent.getOrigin() != 0) return sent.getOrigin();
+  return origin_id(sent.getSender().getService().cStr(), owner_at(sent.getSender()));
+}
+
+std::string origin_name(std::uint64_t id) {
+  return sortable_hex(id);
+}
+
 void backlog_ledger::update(std::uint32_t partition, const hidden_key& key,
                             std::optional<std::string_view> value) {
   if (!may_be_backlog(key.section)) return;
@@ -70,15 +84,21 @@ void backlog_ledger::update(std::uint32_t partition, const hidden_key& key,
   // The entity is the one that lives in this partition.
   const bool has_arrived = key.section == section::aside || key.section == section::dead;
   const auto entity = owner_at(has_arrived ? deciding_entity(*work) : work->getSender());
+  const auto origin = work->getOrigin() != 0 ? origin_name(work->getOrigin()) : std::string{};
   const charge added{.destination = hash_(destination),
                      .entity = hash_(entity),
+                     .origin = origin.empty() ? 0 : hash_(origin),
                      .bytes = value->size() + backlog_overhead_bytes(key, entity)};
   charges.emplace(id, added);
   by_destination_[added.destination] += added.bytes;
   by_entity_[added.entity] += added.bytes;
+  if (added.origin != 0) by_entity_[added.origin] += added.bytes;
   by_partition_[partition] += added.bytes;
   bytes_ += added.bytes;
-  if (bytes_ >= large_backlog_bytes) note_if_large(entity);
+
+  if (bytes_ < large_backlog_bytes) return;
+  note_if_large(entity);
+  if (added.origin != 0) note_if_large(origin);
 }
 
 void backlog_ledger::note_if_large(const std::string& entity) {
@@ -113,6 +133,7 @@ void backlog_ledger::refund(std::uint32_t partition, const charge& ended) {
   };
   subtract(by_destination_, ended.destination);
   subtract(by_entity_, ended.entity);
+  if (ended.origin != 0) subtract(by_entity_, ended.origin);
   by_partition_[partition] -= ended.bytes;
   bytes_ -= ended.bytes;
 }

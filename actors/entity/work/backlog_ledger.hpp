@@ -10,6 +10,9 @@
 /// | a message that is set aside | `aside_destination` | the receiver |
 /// | any other dead letter | `dead_letter_destination` | the receiver |
 ///
+/// The handlers of messages are never refused, so a record also counts for its *origin*: the entity
+/// whose call, timer or step has begun the chain of messages that has led to the record.
+///
 /// Timers do not count. Like rows, they are data that an entity keeps on purpose.
 
 #include "actors/entity/work/backlog_rules.hpp"
@@ -32,6 +35,13 @@ inline constexpr std::string_view fan_out_destination = "fan-outs";
 inline constexpr std::string_view aside_destination = "set aside";
 inline constexpr std::string_view dead_letter_destination = "dead letters";
 
+/// Returns the id of an entity in its role as an origin.
+std::uint64_t origin_id(std::string_view service, std::string_view owner);
+/// Returns the origin_id() of the entity at the start of the chain that has led to `sent`.
+std::uint64_t origin_of(message::StoredMessage::Reader sent);
+/// Returns the name under which the ledger counts an origin. It differs from each owner_name().
+std::string origin_name(std::uint64_t id);
+
 class backlog_ledger {
  public:
   explicit backlog_ledger(std::uint32_t partitions)
@@ -50,7 +60,7 @@ class backlog_ledger {
   backlog_usage usage(std::string_view destination, std::string_view entity) const;
   /// Returns the services to which this node has seen the service send a message, not an answer.
   const std::set<std::string, std::less<>>& fed_services() const { return fed_services_; }
-  /// Returns the owner_name() of each entity that holds a large part of bytes(). There are few.
+  /// Returns the owner_name() or origin_name() of each of the few that hold much of bytes().
   const std::set<std::string>& largest_holders() const { return largest_holders_; }
 
  private:
@@ -58,6 +68,7 @@ class backlog_ledger {
   struct charge {
     std::uint64_t destination = 0;
     std::uint64_t entity = 0;
+    std::uint64_t origin = 0;  ///< 0 if the sender is the origin.
     std::uint64_t bytes = 0;
   };
   /// Bytes by the hash of a name, which takes less memory than the name. Has no entry of 0.

@@ -8,7 +8,8 @@
 ///
 /// | kind         | section        | fields                                                       |
 /// |--------------|----------------|--------------------------------------------------------------|
-/// | message      | message, aside | envelope, marks, number, offset, sender.process, wantsAnswer |
+/// | message      | message, aside | envelope, marks, number, offset, sender.process, origin,     |
+/// |              |                | wantsAnswer                                                  |
 /// | answer       | message, aside | as a message, and answer, replyType, errorCode, isAbandoned, |
 /// |              |                | hasInternalError, answeredEffectId, childFlow                |
 /// | timer        | timer          | envelope, marks, dueMillis, nonce; number is 0               |

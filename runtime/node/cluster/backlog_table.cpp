@@ -28,8 +28,8 @@ bool backlog_table::is_entity_full(std::string_view service, const std::string& 
   });
 }
 
-std::string backlog_table::find_full_service_behind(std::string_view source) const {
-  if (!is_any_full_) return {};
+std::string backlog_table::find_full_service_behind(std::string_view source,
+                                                    const std::string& origin) const {
   const auto reports = reports_.lockShared();
 
   // A breadth-first search. The list grows during the loop.
@@ -38,7 +38,8 @@ std::string backlog_table::find_full_service_behind(std::string_view source) con
     for (const auto& [node, report] : *reports) {
       const auto found = report.find(reached[i]);
       if (found == report.end()) continue;
-      if (found->second.is_full) return found->first;
+      if (found->second.is_full || found->second.full_entities.contains(origin))
+        return found->first;
       for (const auto& next : found->second.fed_services)
         if (std::ranges::count(reached, next) == 0) reached.emplace_back(next);
     }

@@ -21,7 +21,7 @@ namespace understudy {
 /// What one node knows of its replicas of one service.
 struct service_backlog {
   bool is_full = false;
-  std::set<std::string> full_entities = {};  ///< By owner_name().
+  std::set<std::string> full_entities = {};  ///< By owner_name() or origin_name().
   std::set<std::string> fed_services = {};   ///< Those to which the replicas have sent messages.
 };
 
@@ -33,8 +33,9 @@ class backlog_table {
   void replace(node_id node, node_report report);
   bool is_any_full() const { return is_any_full_; }
   bool is_entity_full(std::string_view service, const std::string& entity) const;
-  /// Returns a full service that a chain of messages from `source` may reach, or an empty string.
-  std::string find_full_service_behind(std::string_view source) const;
+  /// Returns a service that a chain of messages from the service `source` may reach, and that is
+  /// full, or full for `origin`. Returns an empty string if there is none.
+  std::string find_full_service_behind(std::string_view source, const std::string& origin) const;
 
  private:
   kj::MutexGuarded<std::map<node_id, node_report>> reports_;

@@ -190,6 +190,7 @@ class procedure_firing {
       sent.setType(stored_.getType());
       sent.setBody(stored_.getBody());
       sent.setWantsAnswer(stored_.getWantsAnswer());
+      sent.setOrigin(stored_.getOrigin());
       copy_marks(stored_, sent);
       // A fan-out over a million rows must not make a trace of a million spans.
       if (procedure_.getSent() < trace_context::depth_max) records_.copy_trace(stored_, sent);

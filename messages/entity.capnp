@@ -133,6 +133,7 @@ struct EntitySummary {
     id @1 :UInt64;           # Unique in the partition. A table that is cleared gets a new id.
     size @2 :UInt64;
     highestErased @3 :Data;  # The highest key that was erased under this id.
+    lastTrimmed @4 :Data;    # The last of those that trim() has erased.
   }
 }
 

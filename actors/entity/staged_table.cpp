@@ -81,6 +81,7 @@ staged_table::staged_table(outbox& records, std::string_view owner, detail::stag
       name_(std::move(name)),
       size_(stored.getSize()),
       highest_erased_(text_of(stored.getHighestErased())),
+      last_trimmed_(text_of(stored.getLastTrimmed())),
       page_bytes_max_(page_bytes_max == 0 ? SIZE_MAX : page_bytes_max),
       generations_{{.id = stored.getId(), .is_stored = stored.getId() != 0}} {}
 
@@ -126,6 +127,7 @@ detail::raw_page staged_table::read_from(std::string_view cursor, bool is_revers
                                          std::size_t limit) {
   key_range keys{"", end_of_keys(), is_reverse};
   bool has_gap = false;
+  bool* is_gap_unnoticed = nullptr;
 
   if (!cursor.empty()) {
     // The cursor comes from a client, so check that it belongs to this table.
@@ -143,6 +145,9 @@ detail::raw_page staged_table::read_from(std::string_view cursor, bool is_revers
     } else {
       keys.from = position + '\0';
       has_gap = has_gap_after(position);
+      // Only after trim() is it certain that rows are missing which no handler has chosen to erase.
+      if (has_gap && position < last_trimmed_)
+        is_gap_unnoticed = &trimmed_pages_.emplace_back(true);
     }
   }
   auto page = read(std::move(keys), limit, page_bytes_max_);
@@ -151,6 +156,7 @@ detail::raw_page staged_table::read_from(std::string_view cursor, bool is_revers
   if (page.rows.empty())
     page.cursor = cursor.empty() && !is_reverse ? cursor_tag() : std::string{cursor};
   page.has_gap = has_gap;
+  page.is_gap_unnoticed = is_gap_unnoticed;
   return page;
 }
 
@@ -186,7 +192,8 @@ detail::raw_page staged_table::read(key_range keys, std::size_t limit, std::size
     bytes += key.size() + row.targetSize().wordCount * sizeof(capnp::word);
     page.rows.emplace_back(std::move(key), row);
   }
-  if (page.has_more && page.rows.size() < limit) page.is_unnoticed = &cut_pages_.emplace_back(true);
+  if (page.has_more && page.rows.size() < limit)
+    page.is_end_unnoticed = &cut_pages_.emplace_back(true);
   if (!page.rows.empty()) page.cursor = cursor_at(page.rows.back().first);
   return page;
 }
@@ -257,6 +264,7 @@ void staged_table::trim(std::uint64_t rows_kept) {
       bytes += 2 * request_budget::change_overhead_bytes + key.size();
       erase_existing(key);
     }
+    last_trimmed_ = keys.back();
     rest.from = keys.back() + '\0';
   }
 }
@@ -274,6 +282,7 @@ void staged_table::clear() {
   // Every reader must now see a gap, even one that has only ever seen the empty table, and whose
   // position is empty. No reader is at the lowest possible key, so store that one.
   if (has_had_rows()) highest_erased_.assign(1, '\0');
+  last_trimmed_.clear();
   size_ = 0;
 }
 
@@ -289,6 +298,10 @@ void staged_table::check_pages() const {
         "the size of the rows has cut a page of " + name_ +
         " short, and the handler has called neither has_more() nor cursor(): ask for fewer rows, "
         "or continue at the cursor"};
+  if (std::ranges::count(trimmed_pages_, true) > 0)
+    throw limit_error{"trim() has deleted rows of " + name_ +
+                      " behind the cursor, and the handler has not called has_gap(): put that flag "
+                      "into the reply, or start again with an empty cursor"};
 }
 
 void staged_table::check_rows(capnp::StructSchema row, erased_text_check& texts) {
@@ -338,6 +351,7 @@ void staged_table::write_summary(message::EntitySummary::Table::Builder out) con
   out.setId(id());
   out.setSize(size_);
   if (!highest_erased_.empty()) out.setHighestErased(data_of(highest_erased_));
+  if (!last_trimmed_.empty()) out.setLastTrimmed(data_of(last_trimmed_));
 }
 
 }  // namespace understudy::entities

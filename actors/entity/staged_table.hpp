@@ -54,7 +54,7 @@ class staged_table final : public detail::table_access {
   bool has_edits() const { return !written_.empty(); }
   /// Returns the size of the changes. Throws `rejected` if a row is too large.
   std::size_t check_changes() const;
-  /// Throws `rejected` if the handler has taken a page that was cut short for a whole one.
+  /// Throws `rejected` if the handler has taken a page that lacks rows for a whole one.
   void check_pages() const;
   /// Applies write_rules.hpp to the written rows, whose type is `row`, and adds them to `texts`.
   void check_rows(capnp::StructSchema row, erased_text_check& texts);
@@ -99,12 +99,14 @@ class staged_table final : public detail::table_access {
   std::string name_;
   std::uint64_t size_;
   std::string highest_erased_;
+  std::string last_trimmed_;
   std::size_t page_bytes_max_;
   std::vector<generation> generations_;  ///< The last is the current one.
   // All Readers and Builders stay valid until the handler returns.
   std::list<stored_record<capnp::AnyPointer>> loaded_;
   std::list<written_row> written_;
-  std::list<bool> cut_pages_;  ///< See raw_page::is_unnoticed.
+  std::list<bool> cut_pages_;      ///< See raw_page::is_end_unnoticed.
+  std::list<bool> trimmed_pages_;  ///< See raw_page::is_gap_unnoticed.
   memory_charge charge_;
 };
 

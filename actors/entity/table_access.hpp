@@ -32,8 +32,9 @@ struct raw_page {
   std::string cursor = {};
   bool has_more = false;
   bool has_gap = false;
-  /// Set if the size of the rows has cut the page short. The handler fails while `*is_unnoticed`.
-  bool* is_unnoticed = nullptr;
+  // The handler fails while one of these points to true.
+  bool* is_end_unnoticed = nullptr;  ///< Set if the size of the rows has cut the page short.
+  bool* is_gap_unnoticed = nullptr;  ///< Set if trim() has deleted rows behind the cursor.
 };
 
 class table_access {

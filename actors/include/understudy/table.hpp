@@ -86,7 +86,8 @@ class row_page {
       : cursor_(std::move(page.cursor)),
         has_more_(page.has_more),
         has_gap_(page.has_gap),
-        is_unnoticed_(page.is_unnoticed) {
+        is_end_unnoticed_(page.is_end_unnoticed),
+        is_gap_unnoticed_(page.is_gap_unnoticed) {
     for (auto& [key, value] : page.rows)
       rows_.push_back({std::move(key), value.template getAs<Row>()});
   }
@@ -103,18 +104,22 @@ class row_page {
   row<Row> operator[](unsigned index) const { return rows_.at(index); }
   /// Returns the position of the last row, or the position at which an empty page has started.
   std::string cursor() const {
-    notice_end();
+    notice(is_end_unnoticed_);
     return cursor_;
   }
   /// Returns true if the range has further rows.
   bool has_more() const {
-    notice_end();
+    notice(is_end_unnoticed_);
     return has_more_;
   }
   /// For table_reader::after(): returns true if the given cursor lies before the start of the
   /// table, so that the reader may have missed deleted rows. A table that has been empty keeps no
   /// record of its former rows, so all their cursors have a gap. An empty cursor never has a gap.
-  bool has_gap() const { return has_gap_; }
+  /// If trim() has caused the gap, the handler fails unless it calls this function.
+  bool has_gap() const {
+    notice(is_gap_unnoticed_);
+    return has_gap_;
+  }
   /// Copies the rows into `list`.
   /// @throws std::invalid_argument unless `list` has size() elements.
   void copy_to(typename capnp::List<Row>::Builder list) const {
@@ -124,15 +129,16 @@ class row_page {
   }
 
  private:
-  void notice_end() const {
-    if (is_unnoticed_ != nullptr) *is_unnoticed_ = false;
+  static void notice(bool* is_unnoticed) {
+    if (is_unnoticed != nullptr) *is_unnoticed = false;
   }
 
   std::vector<row<Row>> rows_;
   std::string cursor_;
   bool has_more_;
   bool has_gap_;
-  bool* is_unnoticed_;
+  bool* is_end_unnoticed_;
+  bool* is_gap_unnoticed_;
 };
 
 /// Reads one table, including the changes that the running handler has made. See entity::rows().

@@ -20,6 +20,7 @@ struct Tag { text @0 :Text; }
 struct Count { times @0 :UInt32; photoBytes @1 :UInt32; }
 struct Fill { rows @0 :UInt32; rowBytes @1 :UInt32; }
 struct Show { asksForMore @0 :Bool; }
+struct Resume { cursor @0 :Text; asksForGap @1 :Bool; }
 struct Trim {}
 struct Expire {}
 struct Erase {}

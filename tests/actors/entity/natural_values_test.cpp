@@ -19,7 +19,8 @@ using namespace std::chrono_literals;
 using testing::HasSubstr;
 
 struct profile : us::entity<Profile> {
-  using requests = us::list<Rename, RenameRow, Tag, Count, Fill, Show, Trim, Erase, Measure>;
+  using requests =
+      us::list<Rename, RenameRow, Tag, Count, Fill, Show, Resume, Trim, Erase, Measure>;
   using messages = us::list<Expire>;
   using tables = us::list<us::table<Profile, "rows">>;
 
@@ -56,6 +57,11 @@ struct profile : us::entity<Profile> {
     const auto page = rows<Profile>().after("", 1000);
     out.setCount(page.size());
     if (in.getAsksForMore() && page.has_more()) out.setName("more");
+  }
+  void on(Resume::Reader in, Profile::Builder out) const {
+    const auto page = rows<Profile>().after(in.getCursor(), 5);
+    out.setName(page.cursor());
+    if (in.getAsksForGap() && page.has_gap()) out.setPrevious("gap");
   }
   void on(Trim::Reader) { rows<Profile>().trim(10); }
   void on(Erase::Reader) { erase(); }
@@ -131,6 +137,26 @@ TEST(NaturalCode, FailsIfItTakesAShortenedPageForAWholeOne) {
   EXPECT_THAT(it.call<Show>().error_message(), HasSubstr("has_more()"));
   const auto page = it.call<Show>([](auto in) { in.setAsksForMore(true); }).reply();
   EXPECT_STREQ(page.getName().cStr(), "more");
+}
+
+TEST(NaturalCode, FailsIfItOverlooksRowsThatWereTrimmedBehindItsCursor) {
+  us::alone<profile> it{"k"};
+  const auto resume = [&it](const std::string& cursor, bool asks_for_gap) {
+    return it.call<Resume>([&](auto in) {
+      in.setCursor(cursor);
+      in.setAsksForGap(asks_for_gap);
+    });
+  };
+  ASSERT_TRUE(it.call<Fill>([](auto in) { in.setRows(15); }).done());
+  const std::string at_fifth_row = resume("", false).reply().getName();
+  ASSERT_TRUE(it.call<Trim>().done());
+  EXPECT_TRUE(resume(at_fifth_row, false).done());
+
+  ASSERT_TRUE(it.call<Fill>([](auto in) { in.setRows(1); }).done());
+  ASSERT_TRUE(it.call<Trim>().done());
+  EXPECT_THAT(resume(at_fifth_row, false).error_message(), HasSubstr("has_gap()"));
+  EXPECT_STREQ(resume(at_fifth_row, true).reply().getPrevious().cStr(), "gap");
+  EXPECT_TRUE(resume("", false).done());
 }
 
 TEST(NaturalCode, TrimsThousandsOfRowsAtOnce) {

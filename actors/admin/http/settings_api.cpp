@@ -74,9 +74,11 @@ void commit_change(const routed_request& call,
 void send_shared_text(const routed_request& call) {
   const auto current = current_text(call);
   if (!current) return;
+  const auto behind = call.node->views->nodes_behind(current->version, call.node->id);
   auto body = make_json<message::SharedText>([&](auto out) {
     out.setText(current->text);
     out.setVersion(current->version);
+    if (!behind.empty()) write_names(behind, out.initBehind(static_cast<unsigned>(behind.size())));
   });
   call.reply.send({200, std::move(body), "application/json", {{"Cache-Control", "no-store"}}});
 }

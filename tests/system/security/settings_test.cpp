@@ -300,7 +300,8 @@ TEST_F(Revocation, FailsWhileANodeStillGrantsTheFormerRights) {
   ASSERT_TRUE(prints("status", "healthy: all 4 nodes"));
   stop("c");
   edit("[cluster]\n", "[cluster]\nhttp_hosts = [\"kv.example\"]\n");
-  for (const auto* words : {"settings apply", "nodes token --revoke-all", "nodes revoke d"}) {
+  for (const auto* words :
+       {"settings apply", "settings apply", "nodes token --revoke-all", "nodes revoke d"}) {
     const auto ran = cluster.operate(words);
     EXPECT_EQ(ran.code, 1) << words;
     EXPECT_THAT(ran.output, HasSubstr("committed, but not confirmed by c"));

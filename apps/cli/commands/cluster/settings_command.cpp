@@ -98,7 +98,11 @@ int run_settings_command(const settings_options& options, const cluster_config& 
   if (differences.empty()) print_line("{} does not differ from the cluster's settings", file.file);
   std::fflush(stdout);
   // A retired value counts as its replacement here, but not in release 0.1.0, so store the file's.
-  if (differences.empty() && parse_settings(*current).tables()) return exit_ok;
+  if (differences.empty() && parse_settings(*current).tables()) {
+    // An earlier run may have committed these settings, and failed only for this reason.
+    const auto confirmed = (*store).confirm();
+    return confirmed || options.dry_run ? exit_ok : report_failure(confirmed.error().text);
+  }
   // The cluster would refuse these settings for lack of the users that a dry run has not added.
   if (options.dry_run && *brings_users) return exit_ok;
   if (const auto saved = (*store).save(next.text()); !saved)
@@ -184,11 +188,13 @@ text_store cluster_store(const discovered_cluster& found, store_options options)
     return failure{errc::invalid_input, text};
   };
   const auto loaded = std::make_shared<versioned_text>();
-  const auto load = [call, path, loaded]() -> result<std::string> {
+  const auto lacking = std::make_shared<std::vector<std::string>>();
+  const auto load = [call, path, loaded, lacking]() -> result<std::string> {
     capnp::MallocMessageBuilder arena;
     auto reply = arena.initRoot<message::SharedText>();
     if (const auto called = call({"GET", path, ""}, reply); !called) return called.error();
     *loaded = {reply.getText().cStr(), reply.getVersion()};
+    *lacking = read_names(reply.asReader().getBehind());
     return loaded->text;
   };
   const auto save = [call, path, loaded, options](const std::string& text) {
@@ -210,7 +216,7 @@ text_store cluster_store(const discovered_cluster& found, store_options options)
     warn_of_nodes_behind(behind);
     return called;
   };
-  return {load, save};
+  return {load, save, [lacking] { return require_confirmation(*lacking); }};
 }
 
 result<text_store> offline_store(const app& application, const std::string& directory,

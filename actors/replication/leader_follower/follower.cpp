@@ -21,7 +21,6 @@
 #include "actors/replication/leader_follower/recovery/truncation_journal.hpp"
 #include "actors/replication/leader_follower/snapshots/snapshot_receiver.hpp"
 #include "actors/replication/replica/leader_tracker.hpp"
-#include "actors/replication/replica/received_keys.hpp"
 #include "runtime/core/coverage.hpp"
 #include "runtime/core/ensure.hpp"
 
@@ -296,9 +295,7 @@ void track_catch_up(follower_actor* self, log_index leader_commit) {
     return std::min(store.applied, store.log->durable_index()) >= target &&
            store.applied >= store.consistent_index &&
            store.log->epoch_at(store.applied) == self->epoch() &&
-           store.recovery.counts_for_quorum() &&
-           finds_received_keys(self->node(), self->group().service.name(), self->group().partition,
-                               *store.state);
+           store.recovery.counts_for_quorum() && store.feed->check_received_keys();
   });
 }
 

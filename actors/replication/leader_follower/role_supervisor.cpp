@@ -18,7 +18,6 @@
 #include "actors/replication/leader_follower/reads/follower_reads.hpp"
 #include "actors/replication/leader_follower/recovery/frozen.hpp"
 #include "actors/replication/replica/partition_files.hpp"
-#include "actors/replication/replica/received_keys.hpp"
 #include "actors/replication/replica/replica_loading.hpp"
 #include "runtime/core/ensure.hpp"
 #include "runtime/core/records/partition.hpp"
@@ -112,8 +111,8 @@ void role_supervisor::on_role_exited(role_ended ended) {
   if (must_freeze(*group_, **ended.store)) ended.next = role::frozen;
 
   // A leader with another partition_by() would answer that stored records are missing.
-  if (ended.next == role::leader && !finds_received_keys(node(), group_->service.name(),
-                                                         group_->partition, *(*ended.store)->state))
+  auto& feed = (*ended.store)->feed;
+  if (ended.next == role::leader && feed && !feed->check_received_keys())
     return fail("partition_by() would hide stored records");
   start_role(std::move(ended));
 }

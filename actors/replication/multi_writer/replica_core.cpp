@@ -6,7 +6,6 @@
 #include "actors/heartbeat/speed_rules.hpp"
 #include "actors/replication/multi_writer/reporting.hpp"
 #include "actors/replication/replica/leader_tracker.hpp"
-#include "actors/replication/replica/received_keys.hpp"
 #include "actors/replication/replica/replica_position.hpp"
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
 #include "runtime/service/import_records.hpp"
@@ -284,9 +283,7 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
   const auto next = admit_opened(peers, group_.assignment.is_recovering());
   if (next == replica_admission::initialize || next == replica_admission::start_empty) initialize();
   if (next != replica_admission::serve) return false;
-  if (!finds_received_keys(self_.node(), group_.service.name(), group_.partition,
-                           open_->data->records()))
-    return false;
+  if (!open_->feed.check_received_keys()) return false;
   enter(replica_phase::serving);
   log_event(self_.node().name + " is serving requests for " + name_);
   return true;

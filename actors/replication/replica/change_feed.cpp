@@ -3,6 +3,7 @@
 #include "actors/entity/entity_host.hpp"
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
 #include "runtime/node/crashes/parking.hpp"
+#include "runtime/node/former_member.hpp"
 
 #include <stdexcept>
 #include <utility>
@@ -137,6 +138,47 @@ void change_feed::retry_hook() try {
 } catch (...) {
   // The next change repeats the reset within the replica, which the exception then restarts.
   log_hook_failure(*node_, service_, partition_);
+}
+
+bool change_feed::check_received_keys() {
+  if (!node_->key_checks.contains(service_)) return true;
+  const auto next = check_chunk(/*cursor=*/0);
+  if (next && *next != 0 && !key_check_anchor_) {
+    key_check_anchor_ = std::make_shared<change_feed*>(this);
+    check_keys_from(*next);
+  }
+  return next.has_value();
+}
+
+/// Returns the cursor of the next chunk, or nullopt if a key has failed.
+std::optional<std::uint32_t> change_feed::check_chunk(std::uint32_t cursor) {
+  const auto& check = node_->key_checks.at(service_);
+  std::string problem;
+  scan_budget budget;
+  budget.skip_values();
+  const auto next = records_->scan(cursor, budget, [&](std::string_view key, std::string_view) {
+    if (problem.empty()) problem = check(partition_, key);
+  });
+  if (problem.empty()) return next;
+  post(node_->registry->find(data_directory_monitor_key()), key_check_failed{problem});
+  return std::nullopt;
+}
+
+void change_feed::check_keys_from(std::uint32_t cursor) {
+  const auto step = [anchor = std::weak_ptr{key_check_anchor_}, cursor] {
+    const auto alive = anchor.lock();
+    if (!alive) return;
+    auto& feed = **alive;
+    try {
+      const auto next = feed.suspended_ ? cursor : feed.check_chunk(cursor).value_or(0);
+      if (next != 0) feed.check_keys_from(next);
+    } catch (const std::exception&) {
+      // The disk has failed. The replica notices that itself, and may ask for a new check.
+      feed.key_check_anchor_.reset();
+    }
+  };
+  if (const auto reporter = node_->registry->find(crash_reporter_key()))
+    node_->ports.clock->after(node_->timing.leader_heartbeat, reporter, task{step});
 }
 
 void change_feed::start_export(const std::shared_ptr<snapshot_export>& snapshot) {

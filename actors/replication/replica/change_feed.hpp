@@ -53,6 +53,14 @@ class change_feed {
   /// Reports a reset if the feed is suspended.
   void resume();
 
+  /// Applies the node's key_checks to the records of a replica that has caught up. Ends the node if
+  /// its partition_by() would hide one of them.
+  ///
+  /// Reading all records would delay a failover. The call thus reads one chunk, which is a random
+  /// sample because the order is that of the hashes, and the others follow in the background.
+  /// @returns false if the sample has failed.
+  bool check_received_keys();
+
   /// Pins the current records as the content of `snapshot`, and cancels an earlier export. The
   /// export ends when its last owner releases it. Requires that the feed is not suspended.
   void start_export(const std::shared_ptr<snapshot_export>& snapshot);
@@ -67,6 +75,8 @@ class change_feed {
   void call_hook(const commit_event& event);
   void await_end_of_pause();
   void retry_hook();
+  std::optional<std::uint32_t> check_chunk(std::uint32_t cursor);
+  void check_keys_from(std::uint32_t cursor);
   void cancel_export(const std::string& reason);
 
   node_ptr node_;
@@ -79,6 +89,8 @@ class change_feed {
   std::optional<running_work> obstacle_;
   /// Lets the timer of await_end_of_pause() find this feed. Null while there is no such timer.
   std::shared_ptr<change_feed*> timer_anchor_;
+  /// The same for check_keys_from(). Null until the check in the background has begun.
+  std::shared_ptr<change_feed*> key_check_anchor_;
   std::unique_ptr<committed_records> records_;
   exported_keys keys_;
   std::function<bool(std::string_view key)> has_siblings_;

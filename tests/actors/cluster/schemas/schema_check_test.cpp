@@ -2,8 +2,10 @@
 #include <understudy/testing.hpp>
 
 #include "actors/cluster/schemas/schema_rules.hpp"
+#include "actors/entity/entity_host.hpp"
 #include "actors/node/program.hpp"
 #include "runtime/node/cluster/cluster_view.hpp"
+#include "runtime/storage/state/state.hpp"
 #include "tests/actors/node/versioned_bank.hpp"
 
 #include <gmock/gmock.h>
@@ -550,6 +552,51 @@ TEST_P(ChangedPartitioningOnAnEmptyDisk, EndsTheNodeBeforeItServes) {
   node.restart_empty();
   (void)cluster.advance_until([&] { return !node.running(); }, 15s);
   ASSERT_FALSE(node.running());
+  EXPECT_THAT(node.exit_message(), HasSubstr("stores basket[" + key + "]"));
+}
+
+struct filler : us::entity<Balance> {
+  using requests = us::list<Pay<OldOptions>>;
+  using tables = us::list<us::table<Balance, "rows">>;
+
+  void on(Pay<OldOptions>::Reader) {
+    for (int i = 0; i < 4000; ++i) rows<Balance>().append().setValue(1);
+  }
+};
+
+TEST(ChangedPartitioningOfOneKeyAmongMany, EndsANodeWithAnEmptyDisk) {
+  const auto program = [](bool groups_carts) {
+    auto application = basket_app(groups_carts);
+    application.services.at(0).add<filler>("filler");
+    return application;
+  };
+  const us::cluster_options options{.nodes = 3, .partitions = 2};
+  us::simulated_cluster cluster{options, program(false)};
+  cluster.allow_failure("partition_by()");
+  ASSERT_TRUE(cluster.wait_for_leader());
+
+  // The scan of a replica reaches the cart only after several chunks of rows.
+  const auto partition = 1 - us::partition_of("cart", 2);
+  const auto is_late = [](const std::string& key) {
+    const auto slot = us::state::slot_of(us::entities::stored_entity_key("basket", key));
+    return slot > us::state::slot_count / 4 * 3;
+  };
+  std::string key = "cart/";
+  while (us::partition_of(key, 2) != partition || !is_late(key)) key += 'x';
+  std::string neighbour = "f";
+  while (us::partition_of(neighbour, 2) != partition) neighbour += 'x';
+  const auto pay = [&cluster](const auto& receiver) {
+    const auto fill = [](auto out) { out.setAmount(1); };
+    return cluster.client_at("a").call<Pay<OldOptions>>(receiver, fill).wait().done();
+  };
+  ASSERT_TRUE(pay(us::ref<basket>{key}));
+  for (int i = 0; i < 3; ++i) ASSERT_TRUE(pay(us::ref<filler>{neighbour}));
+
+  auto& node = cluster.node("c");
+  node.set_next_program(us::make_program(program(true), us::simulated_config("shop", options)));
+  node.upgrade();
+  node.restart_empty();
+  ASSERT_TRUE(cluster.advance_until([&] { return !node.running(); }, 15s));
   EXPECT_THAT(node.exit_message(), HasSubstr("stores basket[" + key + "]"));
 }
 

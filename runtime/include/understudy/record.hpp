@@ -387,8 +387,8 @@ class records {
     view_.clear();
   }
   /// Scans the next chunk of records, like Redis's SCAN. Calls `f(std::string_view key, T::Reader)`
-  /// for at most a few thousand records. `f` must not modify records, and its arguments are valid
-  /// only until it returns.
+  /// for at most a few thousand records. Opens each like `operator[]`, so `f` may change records,
+  /// and its arguments stay valid until close().
   ///
   /// Start with cursor 0, and continue in a later request or a later run of a periodic task. The
   /// node serves no other request while a handler runs, so scanning all records in one handler
@@ -396,11 +396,19 @@ class records {
   /// @returns the cursor for the next call, or 0 if the scan is complete.
   template <class F>
   [[nodiscard]] std::uint32_t scan(std::uint32_t cursor, F&& f) {
+    // Collect the keys first, because the view must not change while it is scanned.
+    std::vector<std::string> keys;
     scan_budget budget;
-    return scan(cursor, budget, f);
+    const auto next = scan(cursor, budget, [&keys](auto key, auto) { keys.emplace_back(key); });
+    for (const auto& key : keys) {
+      auto& opened = (*this)[key];
+      if (opened.exists()) f(std::string_view{opened.key()}, opened.read());
+    }
+    return next;
   }
-  /// Scans like `scan(cursor, f)`, but stops when `budget` is exhausted. `f` can end the chunk
-  /// early by calling `budget.exhaust()`.
+  /// @internal Shows `f` the records where they lie, until `budget` is exhausted, as `f` can do.
+  /// `f`
+  ///   must not modify records, and its arguments are valid only until it returns.
   /// @returns the cursor for the next call, or 0 if the scan is complete.
   template <class F>
   [[nodiscard]] std::uint32_t scan(std::uint32_t cursor, scan_budget& budget, F&& f) {

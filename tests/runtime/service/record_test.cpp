@@ -182,6 +182,25 @@ TEST_F(TypedRecords, ScanIncludesUnflushedChanges) {
   EXPECT_EQ(scanned, "a10b20");
 }
 
+TEST_F(TypedRecords, MayBeChangedAndKeptInsideAScan) {
+  store("a", 1);
+  store("b", 7);
+  store("c", 3);
+  records<Account> all{view};
+  std::vector<std::string_view> keys;
+  Account::Reader richest;
+  (void)all.scan(0, [&](std::string_view key, Account::Reader account) {
+    keys.push_back(key);
+    if (account.getBalance() > richest.getBalance()) richest = account;
+    all["c"].erase();
+    all.put(key, 8, [&](auto out) { out.setBalance(account.getBalance() + 1); });
+  });
+  EXPECT_EQ(keys, (std::vector<std::string_view>{"a", "b"}));
+  EXPECT_EQ(richest.getBalance(), 7);
+  EXPECT_EQ(stored("a"), 2);
+  EXPECT_EQ(stored("b"), 8);
+}
+
 TEST_F(TypedRecords, RemainEditableAfterSize) {
   records<Account> all{view};
   auto& a = all["a"];

@@ -295,7 +295,7 @@ void track_catch_up(follower_actor* self, log_index leader_commit) {
     return std::min(store.applied, store.log->durable_index()) >= target &&
            store.applied >= store.consistent_index &&
            store.log->epoch_at(store.applied) == self->epoch() &&
-           store.recovery.counts_for_quorum() && store.feed->check_received_keys();
+           store.feed->check_received_keys() && store.recovery.counts_for_quorum();
   });
 }
 

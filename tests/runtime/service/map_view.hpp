@@ -8,6 +8,8 @@
 
 #include <map>
 #include <string>
+#include <utility>
+#include <vector>
 
 namespace understudy::test {
 
@@ -21,7 +23,7 @@ class map_view final : public record_view {
   }
   void put(std::string_view key, std::string value) override {
     ++puts;
-    records[std::string{key}] = std::move(value);
+    replaced.push_back(std::exchange(records[std::string{key}], std::move(value)));
   }
   void erase(std::string_view key) override { records.erase(std::string{key}); }
   void clear() override { records.clear(); }
@@ -39,6 +41,7 @@ class map_view final : public record_view {
 
   partition_id shown_partition;
   std::map<std::string, std::string, std::less<>> records;
+  std::vector<std::string> replaced;  ///< The results of get() stay valid.
   std::int64_t time_ms = 1234;
   int gets = 0;
   int puts = 0;

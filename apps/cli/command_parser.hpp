@@ -24,6 +24,9 @@ namespace understudy {
 
 class command_parser {
  public:
+  /// Executes a command, and returns the exit code.
+  using command_handler = std::function<int()>;
+
   /// Creates the parser of the program `name`. `examples` are complete lines for `--help`.
   command_parser(const std::string& name, const std::string& description,
                  const std::string& examples)
@@ -112,19 +115,21 @@ class command_parser {
   }
 
   /// Makes execute() call `handler` if the arguments select `command`. Each command needs one.
-  void set_handler(const CLI::App* command, std::function<int()> handler) {
+  void set_handler(const CLI::App* command, command_handler handler) {
     handlers_[command] = std::move(handler);
   }
 
-  /// Parses the arguments, and calls the handler of the selected command.
+  /// Parses the arguments, and calls the handler of the selected command, through `run` if that is
+  /// given.
   /// @returns the exit code: the result of the handler, exit_usage for invalid arguments, or
   /// exit_failed if the handler throws.
-  int execute(int argc, char** argv) {
+  int execute(int argc, char** argv, const std::function<int(const command_handler&)>& run = {}) {
     try {
       auto arguments = scanner_.scan(parser_, {argv + std::min(argc, 1), argv + argc});
       std::ranges::reverse(arguments);  // CLI11 takes the arguments from the back.
       parser_.parse(arguments);
-      return handlers_.at(parser_.get_subcommands().front())();
+      const auto& handler = handlers_.at(parser_.get_subcommands().front());
+      return run ? run(handler) : handler();
     } catch (const CLI::ParseError& e) {
       return parser_.exit(e) == 0 ? exit_ok : exit_usage;
     } catch (const std::exception& e) {
@@ -164,7 +169,7 @@ class command_parser {
 
   CLI::App parser_;
   argument_scanner scanner_;
-  std::map<const CLI::App*, std::function<int()>> handlers_;
+  std::map<const CLI::App*, command_handler> handlers_;
   std::map<const CLI::App*, std::string*> selected_actions_;  ///< By command.
   std::vector<std::string> counted_words_;  ///< The placeholders of argument_scanner.
   std::string config_file_;

@@ -7,7 +7,6 @@
 #include "runtime/live/posix/live_crash_recorder.hpp"
 
 #include <utility>
-#include <vector>
 
 namespace understudy {
 
@@ -24,11 +23,11 @@ std::string help_examples(const std::string& name) {
 }
 
 /// Runs `command` if the program is valid, and returns the exit code.
-int run_checked(cli_command& command, const app& application) {
+int run_checked(const command_parser::command_handler& command, const app& application) {
   try {
     validate_services(application);
     validate_pages(application);
-    return command.run();
+    return command();
   } catch (const config_error& refusal) {  // A restart would not help.
     return report_failure(application.name + ": " + refusal.what(), exit_usage);
   } catch (const std::invalid_argument& refusal) {  // The program is invalid with these settings.
@@ -38,6 +37,11 @@ int run_checked(cli_command& command, const app& application) {
 
 }  // namespace
 
+void define_settings_command(const cli_context& context) {
+  const std::shared_ptr<cli_command> command = make_settings_command(context);
+  context.parser.set_handler(command->add_to(context.parser), [command] { return command->run(); });
+}
+
 int main(int argc, char** argv, const app_factory& make_app) {
   reset_inherited_state();
   const auto application = make_app();
@@ -45,13 +49,9 @@ int main(int argc, char** argv, const app_factory& make_app) {
   live_crash_recorder::log_crashes();
   command_parser parser{application.name, application.description, help_examples(application.name)};
   const cli_context context{application, make_app, parser, {argv, argv + argc}};
-  std::vector<std::unique_ptr<cli_command>> commands;
-  for (const auto make_command : command_table) {
-    auto& command = *commands.emplace_back(make_command(context));
-    parser.set_handler(command.add_to(parser),
-                       [&command, &application] { return run_checked(command, application); });
-  }
-  return parser.execute(argc, argv);
+  for (const auto define : command_table) define(context);
+  return parser.execute(argc, argv,
+                        [&](const auto& command) { return run_checked(command, application); });
 }
 
 int main(int argc, char** argv, std::function<service()> single_service) {

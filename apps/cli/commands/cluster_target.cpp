@@ -46,4 +46,17 @@ int cluster_target::with_cluster_of(const cluster_config& file,
   return action(*found);
 }
 
+std::shared_ptr<const cluster_target> add_admin_option(const cli_context& context,
+                                                       CLI::App* command) {
+  auto target = std::make_shared<cluster_target>(context);
+  target->add_option_to(command);
+  return target;
+}
+
+void set_cluster_action(const cli_context& context, CLI::App* command,
+                        const cluster_target::cluster_action& action) {
+  const auto target = add_admin_option(context, command);
+  context.parser.set_handler(command, [target, action] { return target->with_cluster(action); });
+}
+
 }  // namespace understudy

@@ -6,6 +6,7 @@
 #include "apps/cli/commands/discovery.hpp"
 
 #include <functional>
+#include <memory>
 #include <string>
 
 namespace understudy {
@@ -41,5 +42,14 @@ class cluster_target {
   const cli_context& context_;
   std::string admin_;
 };
+
+/// Adds `--admin` to `command`, or to each of its actions. The command's handler must keep the
+/// result.
+std::shared_ptr<const cluster_target> add_admin_option(const cli_context& context,
+                                                       CLI::App* command);
+
+/// Adds `--admin` to `command`, and sets a handler that passes `action` to with_cluster().
+void set_cluster_action(const cli_context& context, CLI::App* command,
+                        const cluster_target::cluster_action& action);
 
 }  // namespace understudy

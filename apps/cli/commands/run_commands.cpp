@@ -109,22 +109,20 @@ int start_again(char** argv, program_state initial) {
                         "; restart the node");
 }
 
-class run_subcommand final : public cli_command {
+class run_subcommand {
  public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    parser.add_run_command("Run nodes in this process", options_);
-    auto* command = parser.find_command("run");
+  /// Adds the command to the parser, which stores the options in this object.
+  explicit run_subcommand(const cli_context& context) : context_(context) {
+    context.parser.add_run_command("Run nodes in this process", options_);
+    auto* command = context.parser.find_command("run");
     add_process_options(command, options_);
-    add_join_options(command, join_, context().application);
+    add_join_options(command, join_, context.application);
     command->add_flag("--apply-settings", options_.applies_settings,
                       "Run and then commit the file's shared settings if they have changed");
     add_schema_change_option(command, options_);
-    return command;
   }
 
-  int run() override {
+  int run() {
     // A node that starts again for a changed setting must find the process as it was at first.
     program_state initial;
     initial.effect_mask = signal_queue::mask_of_other_threads();
@@ -132,18 +130,18 @@ class run_subcommand final : public cli_command {
     const auto reset = kj::defer([] { program_state::current = nullptr; });
 
     const auto code = run_until_stopped();
-    return code == start_again_code ? start_again(context().arguments.data(), initial) : code;
+    return code == start_again_code ? start_again(context_.arguments.data(), initial) : code;
   }
 
  private:
   int run_until_stopped() {
-    const auto& parser = context().parser;
+    const auto& parser = context_.parser;
     options_.log = parser.logging(severity::info);
     if (parser.names_config_file()) join_.file = parser.config_file();
     if (options_.applies_settings && !join_.seeds.empty() && join_.file.empty())
       return usage_error("--apply-settings needs a file; pass --config");
 
-    node_start start{context().application, options_, hash_of_build()};
+    node_start start{context_.application, options_, hash_of_build()};
     std::optional<std::string> error;
     options_.on_failure = [&error](const std::string& text) { error = text; };
     const auto code = run_checked(start);
@@ -155,7 +153,7 @@ class run_subcommand final : public cli_command {
   /// Runs the nodes, and returns the exit code also if the program's own code throws.
   int run_checked(node_start& start) {
     const auto fail = [this](const std::exception& error, int code) {
-      return fail_start(options_, context().application.name + ": " + error.what(), code);
+      return fail_start(options_, context_.application.name + ": " + error.what(), code);
     };
     try {
       if (options_.processes > 1 && options_.process != 0) return run_in_processes(start);
@@ -175,7 +173,7 @@ class run_subcommand final : public cli_command {
     hold_signals();  // Reading the configuration asks the other nodes for the view.
     const auto& name = options_.node;
     const auto config =
-        configure_from_file(context().parser.config_file(), start,
+        configure_from_file(context_.parser.config_file(), start,
                             name.empty() ? local_nodes{} : local_nodes{name}, print_warning);
     if (!config) return fail_start(options_, config.error().text, exit_usage);
     return run_configured_nodes(*config, start.plan());
@@ -197,8 +195,8 @@ class run_subcommand final : public cli_command {
   }
 
   int run_configured_nodes(const cluster_config& config, const start_plan& plan) {
-    validate_entities(context().application, config);
-    return run_assembled_nodes(assemble_app(context().make_app, config, plan, options_), config,
+    validate_entities(context_.application, config);
+    return run_assembled_nodes(assemble_app(context_.make_app, config, plan, options_), config,
                                options_);
   }
 
@@ -206,7 +204,7 @@ class run_subcommand final : public cli_command {
   int run_in_processes(node_start& start) {
     const auto& schema = start.language();
     if (join_.seeds.empty()) {
-      join_.file = context().parser.config_file();
+      join_.file = context_.parser.config_file();
       auto file = configure_launcher(join_.file, start, local_nodes{options_.node}, print_warning);
       if (!file) return usage_error(file.error().text);
       if (!file->find_node(options_.node))
@@ -220,7 +218,7 @@ class run_subcommand final : public cli_command {
     const process_settings first{options_.node, join_};
     if (options_.process < 0)
       return run_processes(first, options_, schema,
-                           {context().arguments.begin(), context().arguments.end()});
+                           {context_.arguments.begin(), context_.arguments.end()});
     auto own = further_process(first, static_cast<unsigned>(options_.process), schema);
     if (!own) return usage_error(own.error().text);
     options_.node = own->name;
@@ -228,44 +226,34 @@ class run_subcommand final : public cli_command {
     return run_joined_node(start);
   }
 
+  const cli_context& context_;
   run_options options_;
   join_options join_;
 };
 
-class cluster_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command(
-        "cluster", "Run one process per node on this machine and restart processes that exit");
-    parser.add_log_options(command, "warning");
-    add_schema_change_option(command, options_);
-    return command;
-  }
-
-  int run() override {
-    const auto& parser = context().parser;
-    const node_start start{context().application, options_, hash_of_build()};
-    auto config = configure_launcher(parser.config_file(), start, local_nodes{}, print_warning);
-    if (!config) return usage_error(config.error().text);
-    validate_entities(context().application, *config);
-    options_.log = parser.logging(severity::warning);
-    return run_cluster(*config, options_);
-  }
-
- private:
-  run_options options_;
-};
-
 }  // namespace
 
-std::unique_ptr<cli_command> make_run_command(const cli_context& context) {
-  return std::make_unique<run_subcommand>(context);
+void define_run_command(const cli_context& context) {
+  const auto command = std::make_shared<run_subcommand>(context);
+  context.parser.set_handler(context.parser.find_command("run"),
+                             [command] { return command->run(); });
 }
 
-std::unique_ptr<cli_command> make_cluster_command(const cli_context& context) {
-  return std::make_unique<cluster_command>(context);
+void define_cluster_command(const cli_context& context) {
+  auto& parser = context.parser;
+  const auto options = std::make_shared<run_options>();
+  auto* command = parser.add_command(
+      "cluster", "Run one process per node on this machine and restart processes that exit");
+  parser.add_log_options(command, "warning");
+  add_schema_change_option(command, *options);
+  parser.set_handler(command, [&context, &parser, options] {
+    const node_start start{context.application, *options, hash_of_build()};
+    auto config = configure_launcher(parser.config_file(), start, local_nodes{}, print_warning);
+    if (!config) return usage_error(config.error().text);
+    validate_entities(context.application, *config);
+    options->log = parser.logging(severity::warning);
+    return run_cluster(*config, *options);
+  });
 }
 
 }  // namespace understudy

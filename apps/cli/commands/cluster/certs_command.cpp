@@ -51,21 +51,6 @@ result<certificate_request> certificate_request_for(const cluster_config& config
       certificate_kind::user, {user_certificate_name(config.name, name)}, validity};
 }
 
-class certs_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override { return add_certs_command(parser, options_); }
-
-  int run() override {
-    return run_certs_command(
-        options_, [this] { return load_command_file(context(), file_purpose::running); });
-  }
-
- private:
-  certs_options options_;
-};
-
 }  // namespace
 
 int run_certs_command(const certs_options& options,
@@ -125,8 +110,12 @@ CLI::App* add_certs_command(command_parser& parser, certs_options& options) {
   return command;
 }
 
-std::unique_ptr<cli_command> make_certs_command(const cli_context& context) {
-  return std::make_unique<certs_command>(context);
+void define_certs_command(const cli_context& context) {
+  const auto options = std::make_shared<certs_options>();
+  context.parser.set_handler(add_certs_command(context.parser, *options), [&context, options] {
+    return run_certs_command(*options,
+                             [&] { return load_command_file(context, file_purpose::running); });
+  });
 }
 
 }  // namespace understudy

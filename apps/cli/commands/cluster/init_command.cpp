@@ -41,36 +41,23 @@ cluster_config in_order_of(const std::vector<node_config>& members, cluster_conf
   return file;
 }
 
-class init_command final : public cli_command {
- public:
-  using cli_command::cli_command;
+}  // namespace
 
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command(
-        "init", "Create the cluster, once all nodes of the file run and are empty");
-    command->footer("The command is safe to repeat. The exit code is 0 if the cluster exists.");
-    target_.add_option_to(command);
-    return command;
-  }
-
-  int run() override {
-    return target_.with_file([this](const cluster_config& file) {
-      return target_.with_cluster_of(file, [&](const discovered_cluster& found) {
+void define_init_command(const cli_context& context) {
+  auto& parser = context.parser;
+  auto* command = parser.add_command(
+      "init", "Create the cluster, once all nodes of the file run and are empty");
+  command->footer("The command is safe to repeat. The exit code is 0 if the cluster exists.");
+  const auto target = add_admin_option(context, command);
+  parser.set_handler(command, [target] {
+    return target->with_file([&](const cluster_config& file) {
+      return target->with_cluster_of(file, [&](const discovered_cluster& found) {
         // All nodes of the file must agree, also those that an existing cluster does not list.
-        if (target_.has_admin_address()) return run_init_command(found.config);
+        if (target->has_admin_address()) return run_init_command(found.config);
         return run_init_command(in_order_of(found.config.nodes, file));
       });
     });
-  }
-
- private:
-  cluster_target target_{context()};
-};
-
-}  // namespace
-
-std::unique_ptr<cli_command> make_init_command(const cli_context& context) {
-  return std::make_unique<init_command>(context);
+  });
 }
 
 }  // namespace understudy

@@ -105,42 +105,25 @@ int transfer_leadership(const discovered_cluster& found, lead_options options) {
   return all_succeeded ? exit_ok : exit_failed;
 }
 
-class lead_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command("lead", "Transfer leadership to another node");
-    command->add_option("-n,--node", options_.node, "The node that should become the leader")
-        ->required();
-    command->add_option("-s,--service", options_.service,
-                        "The service (default: the only service)");
-    command->add_option("--partition", options_.partition, "Only this partition (default: all)");
-    command->footer(
-        "The leader sends the target its missing entries, rejects new requests meanwhile (clients "
-        "retry)\n"
-        "and tells the target to campaign. An unreachable or lagging target is rejected. If the "
-        "target\n"
-        "does not take over within an election timeout, the current leader resumes.\n"
-        "The exit code is 0 if the target is the leader.");
-    target_.add_option_to(command);
-    return command;
-  }
-
-  int run() override {
-    return target_.with_cluster(
-        [this](const discovered_cluster& found) { return transfer_leadership(found, options_); });
-  }
-
- private:
-  lead_options options_;
-  cluster_target target_{context()};
-};
-
 }  // namespace
 
-std::unique_ptr<cli_command> make_lead_command(const cli_context& context) {
-  return std::make_unique<lead_command>(context);
+void define_lead_command(const cli_context& context) {
+  const auto options = std::make_shared<lead_options>();
+  auto* command = context.parser.add_command("lead", "Transfer leadership to another node");
+  command->add_option("-n,--node", options->node, "The node that should become the leader")
+      ->required();
+  command->add_option("-s,--service", options->service, "The service (default: the only service)");
+  command->add_option("--partition", options->partition, "Only this partition (default: all)");
+  command->footer(
+      "The leader sends the target its missing entries, rejects new requests meanwhile (clients "
+      "retry)\n"
+      "and tells the target to campaign. An unreachable or lagging target is rejected. If the "
+      "target\n"
+      "does not take over within an election timeout, the current leader resumes.\n"
+      "The exit code is 0 if the target is the leader.");
+  set_cluster_action(context, command, [options](const discovered_cluster& found) {
+    return transfer_leadership(found, *options);
+  });
 }
 
 }  // namespace understudy

@@ -30,6 +30,7 @@ struct nodes_options {
   bool json = false;
   bool no_wait = false;       ///< Returns once the controller has accepted a drain or a removal.
   bool loses_writes = false;  ///< Lets a removal give up the writes of an unreachable node.
+  token_options token;
 };
 
 using node_list = message::NodeList;
@@ -365,54 +366,37 @@ int run_nodes_command(const cluster_config& config, const cluster_view& view,
   return code;
 }
 
-class nodes_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command_with_actions(
-        "nodes", "List the nodes and moves, drain or remove a node, or manage join tokens",
-        options_.action);
-    parser.add_action(command, "list", "List the nodes and the moves")
-        ->add_flag("--json", options_.json, "Print JSON");
-    auto* drain = parser.add_action(command, "drain", "Move all replicas off a node");
-    auto* undrain = parser.add_action(command, "undrain", "Use a drained node again");
-    auto* remove = parser.add_action(
-        command, "remove", "Drain a node, even a dead one, and take it out of the cluster");
-    auto* revoke = parser.add_action(command, "revoke", "Revoke the keys of a node at once");
-    for (auto* each : {drain, undrain, remove, revoke})
-      each->add_option("NAME", options_.name, "The name of the node")->required();
-    for (auto* each : {drain, remove})
-      each->add_flag("--no-wait", options_.no_wait, "Do not wait until the replicas have moved");
-    remove->add_flag("--lose-writes", options_.loses_writes,
-                     "Give up the asynchronous writes that only an unreachable node has");
-    parser.add_action(command, "pause", "Stop all moves until `nodes resume`");
-    parser.add_action(command, "resume", "Continue the moves");
-    parser.add_action(command, "cancel", "Like pause, and also give up the copies in progress");
-    add_token_options(parser.add_action(command, "token", "Create, list or revoke join tokens"),
-                      token_);
-    command->footer("Every action is safe to repeat. To add a node, use run --join.");
-    target_.add_option_to(command);
-    return command;
-  }
-
-  int run() override {
-    return target_.with_cluster([this](const discovered_cluster& found) {
-      if (options_.action == "token") return run_token_command(found.config, token_);
-      return run_nodes_command(found.config, *found.view, options_);
-    });
-  }
-
- private:
-  nodes_options options_;
-  token_options token_;
-  cluster_target target_{context()};
-};
-
 }  // namespace
 
-std::unique_ptr<cli_command> make_nodes_command(const cli_context& context) {
-  return std::make_unique<nodes_command>(context);
+void define_nodes_command(const cli_context& context) {
+  auto& parser = context.parser;
+  const auto options = std::make_shared<nodes_options>();
+  auto* command = parser.add_command_with_actions(
+      "nodes", "List the nodes and moves, drain or remove a node, or manage join tokens",
+      options->action);
+  parser.add_action(command, "list", "List the nodes and the moves")
+      ->add_flag("--json", options->json, "Print JSON");
+  auto* drain = parser.add_action(command, "drain", "Move all replicas off a node");
+  auto* undrain = parser.add_action(command, "undrain", "Use a drained node again");
+  auto* remove = parser.add_action(command, "remove",
+                                   "Drain a node, even a dead one, and take it out of the cluster");
+  auto* revoke = parser.add_action(command, "revoke", "Revoke the keys of a node at once");
+  for (auto* each : {drain, undrain, remove, revoke})
+    each->add_option("NAME", options->name, "The name of the node")->required();
+  for (auto* each : {drain, remove})
+    each->add_flag("--no-wait", options->no_wait, "Do not wait until the replicas have moved");
+  remove->add_flag("--lose-writes", options->loses_writes,
+                   "Give up the asynchronous writes that only an unreachable node has");
+  parser.add_action(command, "pause", "Stop all moves until `nodes resume`");
+  parser.add_action(command, "resume", "Continue the moves");
+  parser.add_action(command, "cancel", "Like pause, and also give up the copies in progress");
+  add_token_options(parser.add_action(command, "token", "Create, list or revoke join tokens"),
+                    options->token);
+  command->footer("Every action is safe to repeat. To add a node, use run --join.");
+  set_cluster_action(context, command, [options](const discovered_cluster& found) {
+    if (options->action == "token") return run_token_command(found.config, options->token);
+    return run_nodes_command(found.config, *found.view, *options);
+  });
 }
 
 }  // namespace understudy

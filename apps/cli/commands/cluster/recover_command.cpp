@@ -197,41 +197,24 @@ int run_recover_command(const app& application, const cluster_config& config,
   return exit_ok;
 }
 
-class recover_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command(
-        "recover", "Continue with the surviving nodes after the loss of a majority");
-    command->add_option("--lost", options_.lost, "The machines that will not return, such as b,c")
-        ->delimiter(',');
-    command->add_flag("--yes", options_.yes, "Do not ask for confirmation");
-    command->footer(
-        "All other nodes must be running. The command prints what will be lost, and asks. Omit "
-        "--lost\n"
-        "if the nodes that have lost their disks run again. The command is safe to repeat.");
-    target_.add_option_to(command);
-    return command;
-  }
-
-  int run() override {
-    return target_.with_cluster([this](const discovered_cluster& found) {
-      const auto& application = context().application;
-      return run_recover_command(application, found.config, command_language_of(application),
-                                 options_);
-    });
-  }
-
- private:
-  recover_options options_;
-  cluster_target target_{context()};
-};
-
 }  // namespace
 
-std::unique_ptr<cli_command> make_recover_command(const cli_context& context) {
-  return std::make_unique<recover_command>(context);
+void define_recover_command(const cli_context& context) {
+  const auto options = std::make_shared<recover_options>();
+  auto* command = context.parser.add_command(
+      "recover", "Continue with the surviving nodes after the loss of a majority");
+  command->add_option("--lost", options->lost, "The machines that will not return, such as b,c")
+      ->delimiter(',');
+  command->add_flag("--yes", options->yes, "Do not ask for confirmation");
+  command->footer(
+      "All other nodes must be running. The command prints what will be lost, and asks. Omit "
+      "--lost\n"
+      "if the nodes that have lost their disks run again. The command is safe to repeat.");
+  set_cluster_action(context, command, [&context, options](const discovered_cluster& found) {
+    const auto& application = context.application;
+    return run_recover_command(application, found.config, command_language_of(application),
+                               *options);
+  });
 }
 
 }  // namespace understudy

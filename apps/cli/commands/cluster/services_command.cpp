@@ -14,6 +14,12 @@ namespace understudy {
 
 namespace {
 
+struct services_options {
+  std::string action;
+  std::vector<std::string> words;
+  bool is_confirmed = false;
+};
+
 int run_delete_service(const cluster_config& config, const std::string& name) {
   const http_request request{"POST", std::string{settings_path} + "/services/" + name + "/delete",
                              ""};
@@ -30,44 +36,29 @@ int run_delete_service(const cluster_config& config, const std::string& name) {
   return exit_ok;
 }
 
-class services_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command_with_actions(
-        "services", "Delete a service that no node runs any more", action_);
-    auto* remove =
-        parser.add_action(command, "delete", "Delete the settings and all records of a service");
-    parser.add_words(remove, words_, "NAME", 1, 1);
-    remove->add_flag("--yes", is_confirmed_, "Confirm that the records are lost for good");
-    remove->footer("All nodes must be running. The command is safe to repeat.");
-    target_.add_option_to(command);
-    return command;
-  }
-
-  int run() override {
-    const auto& name = words_.front();
-    if (name.empty() || name.find_first_of("/.") != name.npos)
-      return usage_error("there is no service \"" + name + "\"");
-    if (!is_confirmed_)
-      return usage_error("nothing was changed: this deletes all records and all pending work of " +
-                         name + ", and cannot be undone; pass --yes");
-    return target_.with_cluster(
-        [&](const discovered_cluster& found) { return run_delete_service(found.config, name); });
-  }
-
- private:
-  std::string action_;
-  std::vector<std::string> words_;
-  bool is_confirmed_ = false;
-  cluster_target target_{context()};
-};
-
 }  // namespace
 
-std::unique_ptr<cli_command> make_services_command(const cli_context& context) {
-  return std::make_unique<services_command>(context);
+void define_services_command(const cli_context& context) {
+  auto& parser = context.parser;
+  const auto options = std::make_shared<services_options>();
+  auto* command = parser.add_command_with_actions(
+      "services", "Delete a service that no node runs any more", options->action);
+  auto* remove =
+      parser.add_action(command, "delete", "Delete the settings and all records of a service");
+  parser.add_words(remove, options->words, "NAME", 1, 1);
+  remove->add_flag("--yes", options->is_confirmed, "Confirm that the records are lost for good");
+  remove->footer("All nodes must be running. The command is safe to repeat.");
+  const auto target = add_admin_option(context, command);
+  parser.set_handler(command, [options, target] {
+    const auto& name = options->words.front();
+    if (name.empty() || name.find_first_of("/.") != name.npos)
+      return usage_error("there is no service \"" + name + "\"");
+    if (!options->is_confirmed)
+      return usage_error("nothing was changed: this deletes all records and all pending work of " +
+                         name + ", and cannot be undone; pass --yes");
+    return target->with_cluster(
+        [&](const discovered_cluster& found) { return run_delete_service(found.config, name); });
+  });
 }
 
 }  // namespace understudy

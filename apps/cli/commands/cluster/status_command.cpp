@@ -311,33 +311,17 @@ int show_status(const discovered_cluster& found, const status_options& options) 
   return cluster.getVerdict().getLevel() == "unavailable" ? exit_failed : exit_ok;
 }
 
-class status_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command("status", "Show the status of every node");
-    command->add_flag("--json", options_.json, "Print JSON");
-    command->add_flag("--partitions", options_.partitions, "Print one row per partition");
-    command->footer("The exit code is 0 if every service is available, otherwise 1.");
-    target_.add_option_to(command);
-    return command;
-  }
-
-  int run() override {
-    return target_.with_cluster(
-        [this](const discovered_cluster& found) { return show_status(found, options_); });
-  }
-
- private:
-  status_options options_;
-  cluster_target target_{context()};
-};
-
 }  // namespace
 
-std::unique_ptr<cli_command> make_status_command(const cli_context& context) {
-  return std::make_unique<status_command>(context);
+void define_status_command(const cli_context& context) {
+  const auto options = std::make_shared<status_options>();
+  auto* command = context.parser.add_command("status", "Show the status of every node");
+  command->add_flag("--json", options->json, "Print JSON");
+  command->add_flag("--partitions", options->partitions, "Print one row per partition");
+  command->footer("The exit code is 0 if every service is available, otherwise 1.");
+  set_cluster_action(context, command, [options](const discovered_cluster& found) {
+    return show_status(found, *options);
+  });
 }
 
 }  // namespace understudy

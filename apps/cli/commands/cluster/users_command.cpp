@@ -99,40 +99,6 @@ void add_rights_options(CLI::App* action, users_options& options) {
                    "Allow the user to act for any end user and group");
 }
 
-class users_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = add_users_command(parser, options_);
-    target_.add_option_to(command);
-    add_data_option(command, data_);
-    for (auto* action : parser.actions_of(command))
-      action->get_option("--file")->excludes("--admin", "--data");
-    return command;
-  }
-
-  int run() override {
-    if (!options_.file.empty()) return run_users_command(options_);
-    const bool only_grants = options_.action == "add" || options_.action == "rotate";
-    const store_options users{
-        .is_users = true, .is_forced = options_.force, .withdraws_rights = !only_grants};
-    if (!data_.empty()) {
-      const auto store = offline_store(context().application, data_, users);
-      if (!store) return report_failure(store.error().text);
-      return run_users_command(options_, *store);
-    }
-    return target_.with_cluster([&](const discovered_cluster& found) {
-      return run_users_command(options_, cluster_store(found, users));
-    });
-  }
-
- private:
-  users_options options_;
-  std::string data_;  ///< The data directory of a stopped node, or empty.
-  cluster_target target_{context()};
-};
-
 }  // namespace
 
 int run_users_command(const users_options& options, const text_store& store) {
@@ -211,8 +177,28 @@ CLI::App* add_users_command(command_parser& parser, users_options& options) {
   return command;
 }
 
-std::unique_ptr<cli_command> make_users_command(const cli_context& context) {
-  return std::make_unique<users_command>(context);
+void define_users_command(const cli_context& context) {
+  auto& parser = context.parser;
+  const auto options = std::make_shared<users_options>();
+  auto* command = add_users_command(parser, *options);
+  const auto target = add_admin_option(context, command);
+  add_data_option(command, options->data);
+  for (auto* action : command_parser::actions_of(command))
+    action->get_option("--file")->excludes("--admin", "--data");
+  parser.set_handler(command, [&context, options, target] {
+    if (!options->file.empty()) return run_users_command(*options);
+    const bool only_grants = options->action == "add" || options->action == "rotate";
+    const store_options users{
+        .is_users = true, .is_forced = options->force, .withdraws_rights = !only_grants};
+    if (!options->data.empty()) {
+      const auto store = offline_store(context.application, options->data, users);
+      if (!store) return report_failure(store.error().text);
+      return run_users_command(*options, *store);
+    }
+    return target->with_cluster([&](const discovered_cluster& found) {
+      return run_users_command(*options, cluster_store(found, users));
+    });
+  });
 }
 
 }  // namespace understudy

@@ -12,6 +12,7 @@ struct users_options {
   std::string action = "list";  ///< One of list, export, add, set, remove, rotate and retire.
   std::string name;
   std::string file;    ///< The users file to use instead of the cluster's users.
+  std::string data;    ///< The data directory of a stopped node, or empty.
   bool force = false;  ///< Allows a change after which no user has the role `operate`.
 
   // The rights for `add` and `set`. An empty value or false changes nothing.

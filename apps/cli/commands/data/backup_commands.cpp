@@ -407,97 +407,68 @@ int run_restore_command(const cli_context& context, const discovered_cluster* fo
   return exit_ok;
 }
 
-class backup_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command =
-        parser.add_command("backup", "Write the data of the running cluster to one file");
-    command->add_option("--to", options_.to, "The file to write, or - for the standard output");
-    command->add_option("-n,--node", options_.node,
-                        "Prefer this node's replicas (default: the first reachable node)");
-    command->add_flag("--best-effort", options_.best_effort,
-                      "Save the available data even if acknowledged writes may be missing");
-    command
-        ->add_flag("--freeze", options_.freeze,
-                   "First stop all requests and background work, in order to move to a new cluster")
-        ->excludes("--best-effort");
-    command
-        ->add_flag("--unfreeze", options_.unfreeze, "Let a frozen cluster continue; take no backup")
-        ->excludes("--to", "--node", "--best-effort", "--freeze");
-    parser.require(command, "--to is required",
-                   [this] { return options_.unfreeze || !options_.to.empty(); });
-    command->footer(
-        "The backup holds every write that was acknowledged before the command started. Without\n"
-        "--freeze, clients are not paused. An existing file is replaced only by a complete "
-        "backup.");
-    target_.add_option_to(command);
-    return command;
-  }
-
-  int run() override {
-    return target_.with_cluster(
-        [this](const discovered_cluster& found) { return run_backup_command(found, options_); });
-  }
-
- private:
-  backup_command_options options_;
-  cluster_target target_{context()};
-};
-
-class restore_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command("restore", "Load a backup into running, empty nodes");
-    command->add_option("--from", options_.from, "The backup file, or - for the standard input");
-    command->add_flag("--verify-only", options_.verify_only,
-                      "Check and describe the file, without contacting a cluster");
-    command
-        ->add_option("--accept-schema-change", options_.accepted_schema_change,
-                     "Restore despite the incompatible change of stored types with this id")
-        ->needs("--from");
-    command
-        ->add_flag("--resume", options_.resume,
-                   "Start the effects, sends to actors, timers and singletons that a restore holds")
-        ->excludes("--verify-only");
-    parser.require(command, "--from is required", [this, command] {
-      // An empty --from, as from an unset variable, must not resume without a restore.
-      return !options_.from.empty() || (options_.resume && command->count("--from") == 0);
-    });
-    command->footer(
-        "The cluster may have other nodes and another replication pattern than the backed-up one,\n"
-        "and the same `partitions` or a multiple. The cluster rejects requests until the restore\n"
-        "has finished. After an interruption, run the command again. The restored cluster\n"
-        "does not act on the world until --resume, which also works later, without --from.");
-    target_.add_option_to(command);
-    command->get_option("--admin")->excludes("--verify-only");
-    return command;
-  }
-
-  int run() override {
-    if (options_.verify_only) return run_restore_command(context(), nullptr, options_);
-    return target_.with_cluster([this](const discovered_cluster& found) {
-      if (options_.from.empty()) return resume(found.config);
-      return run_restore_command(context(), &found, options_);
-    });
-  }
-
- private:
-  restore_command_options options_;
-  cluster_target target_{context()};
-};
-
 }  // namespace
 
-std::unique_ptr<cli_command> make_backup_command(const cli_context& context) {
-  return std::make_unique<backup_command>(context);
+void define_backup_command(const cli_context& context) {
+  auto& parser = context.parser;
+  const auto options = std::make_shared<backup_command_options>();
+  auto* command = parser.add_command("backup", "Write the data of the running cluster to one file");
+  command->add_option("--to", options->to, "The file to write, or - for the standard output");
+  command->add_option("-n,--node", options->node,
+                      "Prefer this node's replicas (default: the first reachable node)");
+  command->add_flag("--best-effort", options->best_effort,
+                    "Save the available data even if acknowledged writes may be missing");
+  command
+      ->add_flag("--freeze", options->freeze,
+                 "First stop all requests and background work, in order to move to a new cluster")
+      ->excludes("--best-effort");
+  command
+      ->add_flag("--unfreeze", options->unfreeze, "Let a frozen cluster continue; take no backup")
+      ->excludes("--to", "--node", "--best-effort", "--freeze");
+  parser.require(command, "--to is required",
+                 [options] { return options->unfreeze || !options->to.empty(); });
+  command->footer(
+      "The backup holds every write that was acknowledged before the command started. Without\n"
+      "--freeze, clients are not paused. An existing file is replaced only by a complete "
+      "backup.");
+  set_cluster_action(context, command, [options](const discovered_cluster& found) {
+    return run_backup_command(found, *options);
+  });
 }
 
-std::unique_ptr<cli_command> make_restore_command(const cli_context& context) {
-  return std::make_unique<restore_command>(context);
+void define_restore_command(const cli_context& context) {
+  auto& parser = context.parser;
+  const auto options = std::make_shared<restore_command_options>();
+  auto* command = parser.add_command("restore", "Load a backup into running, empty nodes");
+  command->add_option("--from", options->from, "The backup file, or - for the standard input");
+  command->add_flag("--verify-only", options->verify_only,
+                    "Check and describe the file, without contacting a cluster");
+  command
+      ->add_option("--accept-schema-change", options->accepted_schema_change,
+                   "Restore despite the incompatible change of stored types with this id")
+      ->needs("--from");
+  command
+      ->add_flag("--resume", options->resume,
+                 "Start the effects, sends to actors, timers and singletons that a restore holds")
+      ->excludes("--verify-only");
+  parser.require(command, "--from is required", [options, command] {
+    // An empty --from, as from an unset variable, must not resume without a restore.
+    return !options->from.empty() || (options->resume && command->count("--from") == 0);
+  });
+  command->footer(
+      "The cluster may have other nodes and another replication pattern than the backed-up one,\n"
+      "and the same `partitions` or a multiple. The cluster rejects requests until the restore\n"
+      "has finished. After an interruption, run the command again. The restored cluster\n"
+      "does not act on the world until --resume, which also works later, without --from.");
+  const auto target = add_admin_option(context, command);
+  command->get_option("--admin")->excludes("--verify-only");
+  parser.set_handler(command, [&context, options, target] {
+    if (options->verify_only) return run_restore_command(context, nullptr, *options);
+    return target->with_cluster([&](const discovered_cluster& found) {
+      if (options->from.empty()) return resume(found.config);
+      return run_restore_command(context, &found, *options);
+    });
+  });
 }
 
 }  // namespace understudy

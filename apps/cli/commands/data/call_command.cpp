@@ -13,9 +13,10 @@ namespace understudy {
 namespace {
 
 struct call_options {
-  std::string node;     ///< The node to contact. Empty selects the first reachable node.
-  std::string service;  ///< May be empty if the program has only one service.
-  std::string entity;   ///< The entity type. Empty for a record-level request.
+  std::vector<std::string> words;  ///< The positional arguments.
+  std::string node;                ///< The node to contact. Empty selects the first reachable node.
+  std::string service;             ///< May be empty if the program has only one service.
+  std::string entity;              ///< The entity type. Empty for a record-level request.
   std::string key;
   std::string type;  ///< Empty to read an entity.
   std::string json;
@@ -79,11 +80,8 @@ status parse_call_words(const std::vector<service>& services, std::vector<std::s
 }
 
 /// Sends one JSON request to a service or an entity, or reads an entity, and prints the reply.
-/// `words` are the positional arguments of `call`.
-int call_service(const app& application, const cluster_config& config, call_options options,
-                 std::vector<std::string> words) {
-  if (const auto parsed =
-          parse_call_words(callable_services(application), std::move(words), options);
+int call_service(const app& application, const cluster_config& config, call_options options) {
+  if (const auto parsed = parse_call_words(callable_services(application), options.words, options);
       !parsed)
     return usage_error(parsed.error().text);
   const auto nodes = admin_nodes(config, options.node);
@@ -136,57 +134,42 @@ std::string call_help_text(const app& application) {
   return text;
 }
 
-class call_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command =
-        parser.add_command("call", "Send one request, given as JSON, and print the reply");
-    command->add_option("-n,--node", options_.node,
-                        "Send the request to this node (default: the first reachable node)");
-    command
-        ->add_option(
-            "--acknowledge", options_.acknowledge,
-            "Acknowledgement policy: async, quorum or all (default: the service's setting)")
-        ->check(CLI::IsMember({"async", "quorum", "all"}));
-    command->add_option("--reads", options_.reads,
-                        "How current the reads are: linearizable, quorum, all, local, or a maximum "
-                        "staleness such as 50ms (default: the service's setting)");
-    auto* as = command->add_option("--as", options_.caller,
-                                   "Act for this end user, whom an entity sees as the caller");
-    command->add_option("--group", options_.groups, "A group of the end user")
-        ->allow_extra_args(false)
-        ->needs(as);
-    parser.add_words(command, words_,
-                     "[SERVICE] ENTITY KEY [REQUEST [JSON]], or [SERVICE] TYPE JSON", 2, 5);
-    command->footer(call_help_text(context().application));
-    target_.add_option_to(command);
-    return command;
-  }
-
-  int run() override {
-    return target_.with_file([this](const cluster_config& file) {
-      // A request for one of the file's nodes must not wait for the others.
-      const bool is_node_in_file = !options_.node.empty() && file.find_node(options_.node);
-      if (!target_.has_admin_address() && is_node_in_file)
-        return call_service(context().application, file, options_, words_);
-      return target_.with_cluster_of(file, [this](const discovered_cluster& found) {
-        return call_service(context().application, found.config, options_, words_);
-      });
-    });
-  }
-
- private:
-  call_options options_;
-  std::vector<std::string> words_;
-  cluster_target target_{context()};
-};
-
 }  // namespace
 
-std::unique_ptr<cli_command> make_call_command(const cli_context& context) {
-  return std::make_unique<call_command>(context);
+void define_call_command(const cli_context& context) {
+  auto& parser = context.parser;
+  const auto options = std::make_shared<call_options>();
+  auto* command =
+      parser.add_command("call", "Send one request, given as JSON, and print the reply");
+  command->add_option("-n,--node", options->node,
+                      "Send the request to this node (default: the first reachable node)");
+  command
+      ->add_option("--acknowledge", options->acknowledge,
+                   "Acknowledgement policy: async, quorum or all (default: the service's setting)")
+      ->check(CLI::IsMember({"async", "quorum", "all"}));
+  command->add_option("--reads", options->reads,
+                      "How current the reads are: linearizable, quorum, all, local, or a maximum "
+                      "staleness such as 50ms (default: the service's setting)");
+  auto* as = command->add_option("--as", options->caller,
+                                 "Act for this end user, whom an entity sees as the caller");
+  command->add_option("--group", options->groups, "A group of the end user")
+      ->allow_extra_args(false)
+      ->needs(as);
+  parser.add_words(command, options->words,
+                   "[SERVICE] ENTITY KEY [REQUEST [JSON]], or [SERVICE] TYPE JSON", 2, 5);
+  command->footer(call_help_text(context.application));
+  const auto target = add_admin_option(context, command);
+  parser.set_handler(command, [&context, options, target] {
+    return target->with_file([&](const cluster_config& file) {
+      // A request for one of the file's nodes must not wait for the others.
+      const bool is_node_in_file = !options->node.empty() && file.find_node(options->node);
+      if (!target->has_admin_address() && is_node_in_file)
+        return call_service(context.application, file, *options);
+      return target->with_cluster_of(file, [&](const discovered_cluster& found) {
+        return call_service(context.application, found.config, *options);
+      });
+    });
+  });
 }
 
 }  // namespace understudy

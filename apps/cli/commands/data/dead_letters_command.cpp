@@ -181,50 +181,32 @@ int run_dead_letters_command(const app& application, const cluster_config& confi
   return code;
 }
 
-class dead_letters_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command_with_actions(
-        "dead-letters", "List, replay or discard the messages that have failed", options_.action);
-    auto* list = parser.add_action(command, "list", "List the dead letters");
-    list->add_option("--cursor", options_.cursor, "Continue after the previous page");
-    list->add_flag("--json", options_.json, "Print JSON, including the messages");
-    auto* replay = parser.add_action(command, "replay",
-                                     "Run the handler again, on the entity's current state");
-    replay->footer("If the handler fails again, the dead letter stays.");
-    auto* discard = parser.add_action(command, "discard", "Delete dead letters");
-    for (auto* each : {replay, discard}) {
-      each->add_option("ID", options_.ids, "The ids from `dead-letters list`");
-      each->add_flag("--all", options_.all, "Select all dead letters");
-      parser.require(each, "name the dead letters: either ID..., or --all",
-                     [this] { return options_.ids.empty() == options_.all; });
-    }
-    for (auto* each : {list, replay, discard})
-      each->add_option("-s,--service", options_.service,
-                       "The service (default: all with entities)");
-    parser.add_action(command, "resume",
-                      "End all pauses of the code that was parked after crashes");
-    target_.add_option_to(command);
-    return command;
-  }
-
-  int run() override {
-    return target_.with_cluster([this](const discovered_cluster& found) {
-      return run_dead_letters_command(context().application, found.config, options_);
-    });
-  }
-
- private:
-  dead_letters_options options_;
-  cluster_target target_{context()};
-};
-
 }  // namespace
 
-std::unique_ptr<cli_command> make_dead_letters_command(const cli_context& context) {
-  return std::make_unique<dead_letters_command>(context);
+void define_dead_letters_command(const cli_context& context) {
+  auto& parser = context.parser;
+  const auto options = std::make_shared<dead_letters_options>();
+  auto* command = parser.add_command_with_actions(
+      "dead-letters", "List, replay or discard the messages that have failed", options->action);
+  auto* list = parser.add_action(command, "list", "List the dead letters");
+  list->add_option("--cursor", options->cursor, "Continue after the previous page");
+  list->add_flag("--json", options->json, "Print JSON, including the messages");
+  auto* replay =
+      parser.add_action(command, "replay", "Run the handler again, on the entity's current state");
+  replay->footer("If the handler fails again, the dead letter stays.");
+  auto* discard = parser.add_action(command, "discard", "Delete dead letters");
+  for (auto* each : {replay, discard}) {
+    each->add_option("ID", options->ids, "The ids from `dead-letters list`");
+    each->add_flag("--all", options->all, "Select all dead letters");
+    parser.require(each, "name the dead letters: either ID..., or --all",
+                   [options] { return options->ids.empty() == options->all; });
+  }
+  for (auto* each : {list, replay, discard})
+    each->add_option("-s,--service", options->service, "The service (default: all with entities)");
+  parser.add_action(command, "resume", "End all pauses of the code that was parked after crashes");
+  set_cluster_action(context, command, [&context, options](const discovered_cluster& found) {
+    return run_dead_letters_command(context.application, found.config, *options);
+  });
 }
 
 }  // namespace understudy

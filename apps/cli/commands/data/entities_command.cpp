@@ -257,93 +257,75 @@ void send_message(const operator_client& client, entities_options& options) {
              count == "1" ? "entity" : "entities");
 }
 
-class entities_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command_with_actions(
-        "entities", "List, inspect or fail entities, or send them a message", options_.action);
-    auto* list = parser.add_action(command, "list", "List the keys of an entity type");
-    parser.add_words(list, options_.words, "[SERVICE] ENTITY", 1, 2);
-    list->add_option("--prefix", options_.prefix, "Only the keys with this prefix");
-    auto* stuck =
-        list->add_option("--stuck", options_.stuck,
-                         "Only entities with pending work or a step of this age, such as 5m");
-    auto* unfinished = list->add_flag("--unfinished", options_.unfinished, "Only unfinished flows")
-                           ->excludes(stuck);
-    auto* step = list->add_option("--step", options_.step, "Only flows that are at this step")
-                     ->excludes(stuck, unfinished);
-    list->add_option("--needs-step", options_.needed_step,
-                     "Only flows that could not continue without this step in the plan")
-        ->excludes(stuck, unfinished, step);
-    auto* inspect = parser.add_action(command, "inspect",
-                                      "Show the state, steps and pending work of an entity");
-    parser.add_words(inspect, options_.words, "[SERVICE] ENTITY KEY", 2, 3);
-    for (auto* each : {list, inspect}) each->add_flag("--json", options_.json, "Print JSON");
-
-    auto* fail = parser.add_action(command, "fail",
-                                   "Fail the running step of an entity, and end its open requests");
-    parser.add_words(fail, options_.words, "[SERVICE] ENTITY KEY", 2, 3);
-    fail->add_option("--reason", options_.reason, "The reason, which the flow and its client see")
-        ->required();
-    fail->add_flag("--abandon", options_.abandon,
-                   "Give up a final step, or the undo that the flow waits for");
-    fail->footer(
-        "The undos run in the background. Without --abandon, a child flow refuses once its final "
-        "step has started. Each use of --abandon can give up further steps, also in each child "
-        "flow. "
-        "Giving up a final step also gives up all earlier steps. `dead-letters` lists the "
-        "abandoned "
-        "flows.");
-
-    auto* send =
-        parser.add_action(command, "send", "Send a message to one, some or all entities of a type");
-    parser.add_words(send, options_.words, "[SERVICE] ENTITY MESSAGE [JSON]", 2, 4);
-    auto* key =
-        send->add_option("--key", options_.key, "To this entity, even if it does not exist yet");
-    auto* prefix = send->add_option("--prefix", options_.prefix,
-                                    "To the existing entities whose keys have this prefix");
-    auto* all = send->add_flag("--all")->description("To all existing entities");
-    parser.require(
-        send, "select the receivers with exactly one of --key, --prefix and --all",
-        [key, prefix, all] { return key->count() + prefix->count() + all->count() == 1; });
-    send->add_option("--rate", options_.rate, "Messages per second")
-        ->check(CLI::Range(1, 1'000'000))
-        ->capture_default_str()
-        ->excludes(key);
-    send->add_option("--id", options_.id,
-                     "A repeated command with the same id and receivers sends nothing again");
-    send->footer("The cluster continues after a failover, and after the command has ended.");
-    parser.add_action(command, "cancel", "End a broadcast of `entities send`")
-        ->add_option("ID", options_.id, "The id of the broadcast")
-        ->required();
-    target_.add_option_to(command);
-    return command;
-  }
-
-  int run() override {
-    return with_operator_client(
-        target_, context().application, [this](const operator_client& client) {
-          if (options_.action == "list") return list_keys(client, options_);
-          if (options_.action == "inspect") return inspect_key(client, options_);
-          if (options_.action == "fail") return fail_entity(client, options_);
-          if (options_.action == "send") return send_message(client, options_);
-          if (client.send("POST", "broadcasts/" + options_.id + "/cancel")["existed"] == false)
-            throw command_failure{"there is no broadcast " + options_.id};
-          print_line("cancelled; the messages that were sent are still delivered");
-        });
-  }
-
- private:
-  entities_options options_;
-  cluster_target target_{context()};
-};
-
 }  // namespace
 
-std::unique_ptr<cli_command> make_entities_command(const cli_context& context) {
-  return std::make_unique<entities_command>(context);
+void define_entities_command(const cli_context& context) {
+  auto& parser = context.parser;
+  const auto options = std::make_shared<entities_options>();
+  auto* command = parser.add_command_with_actions(
+      "entities", "List, inspect or fail entities, or send them a message", options->action);
+  auto* list = parser.add_action(command, "list", "List the keys of an entity type");
+  parser.add_words(list, options->words, "[SERVICE] ENTITY", 1, 2);
+  list->add_option("--prefix", options->prefix, "Only the keys with this prefix");
+  auto* stuck =
+      list->add_option("--stuck", options->stuck,
+                       "Only entities with pending work or a step of this age, such as 5m");
+  auto* unfinished =
+      list->add_flag("--unfinished", options->unfinished, "Only unfinished flows")->excludes(stuck);
+  auto* step = list->add_option("--step", options->step, "Only flows that are at this step")
+                   ->excludes(stuck, unfinished);
+  list->add_option("--needs-step", options->needed_step,
+                   "Only flows that could not continue without this step in the plan")
+      ->excludes(stuck, unfinished, step);
+  auto* inspect =
+      parser.add_action(command, "inspect", "Show the state, steps and pending work of an entity");
+  parser.add_words(inspect, options->words, "[SERVICE] ENTITY KEY", 2, 3);
+  for (auto* each : {list, inspect}) each->add_flag("--json", options->json, "Print JSON");
+
+  auto* fail = parser.add_action(command, "fail",
+                                 "Fail the running step of an entity, and end its open requests");
+  parser.add_words(fail, options->words, "[SERVICE] ENTITY KEY", 2, 3);
+  fail->add_option("--reason", options->reason, "The reason, which the flow and its client see")
+      ->required();
+  fail->add_flag("--abandon", options->abandon,
+                 "Give up a final step, or the undo that the flow waits for");
+  fail->footer(
+      "The undos run in the background. Without --abandon, a child flow refuses once its final "
+      "step has started. Each use of --abandon can give up further steps, also in each child "
+      "flow. "
+      "Giving up a final step also gives up all earlier steps. `dead-letters` lists the "
+      "abandoned "
+      "flows.");
+
+  auto* send =
+      parser.add_action(command, "send", "Send a message to one, some or all entities of a type");
+  parser.add_words(send, options->words, "[SERVICE] ENTITY MESSAGE [JSON]", 2, 4);
+  auto* key =
+      send->add_option("--key", options->key, "To this entity, even if it does not exist yet");
+  auto* prefix = send->add_option("--prefix", options->prefix,
+                                  "To the existing entities whose keys have this prefix");
+  auto* all = send->add_flag("--all")->description("To all existing entities");
+  parser.require(send, "select the receivers with exactly one of --key, --prefix and --all",
+                 [key, prefix, all] { return key->count() + prefix->count() + all->count() == 1; });
+  send->add_option("--rate", options->rate, "Messages per second")
+      ->check(CLI::Range(1, 1'000'000))
+      ->capture_default_str()
+      ->excludes(key);
+  send->add_option("--id", options->id,
+                   "A repeated command with the same id and receivers sends nothing again");
+  send->footer("The cluster continues after a failover, and after the command has ended.");
+  parser.add_action(command, "cancel", "End a broadcast of `entities send`")
+      ->add_option("ID", options->id, "The id of the broadcast")
+      ->required();
+  set_operator_action(context, command, [options](const operator_client& client) {
+    if (options->action == "list") return list_keys(client, *options);
+    if (options->action == "inspect") return inspect_key(client, *options);
+    if (options->action == "fail") return fail_entity(client, *options);
+    if (options->action == "send") return send_message(client, *options);
+    if (client.send("POST", "broadcasts/" + options->id + "/cancel")["existed"] == false)
+      throw command_failure{"there is no broadcast " + options->id};
+    print_line("cancelled; the messages that were sent are still delivered");
+  });
 }
 
 }  // namespace understudy

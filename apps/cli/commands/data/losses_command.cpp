@@ -115,60 +115,47 @@ int list_losses(const app& application, const losses_options& options) {
   return exit_ok;
 }
 
-class losses_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command(
-        "losses", "List or replay the lost writes in the loss journals of data directories");
-    command->add_option("--data", options_.data_directories, "A node's data directory")->required();
-    command->add_flag("--json", options_.json, "Print JSON, including the requests");
-    auto* replay = command
-                       ->add_flag("--replay", options_.replay,
-                                  "Resubmit the lost writes that were acknowledged")
-                       ->excludes("--json");
-    const auto add_replay_flag = [&](const char* name, bool& value, const char* text) {
-      command->add_flag(name, value, text)->needs(replay);
-    };
-    add_replay_flag(
-        "--copies", options_.include_copies,
-        "Also replay writes that another node executed (use if that node's journal is lost)");
-    command
-        ->add_option(
-            "--entry", options_.entries,
-            "Replay only this entry, given as [SERVICE[/PARTITION]:]EPOCH/ENTRY from the listing")
-        ->needs(replay);
-    add_replay_flag("--uncertain", options_.include_uncertain,
-                    "Also replay requests that may already have been executed again");
-    add_replay_flag("--overwrite", options_.overwrite,
-                    "Also replay requests whose records may have been modified after the loss");
-    command->footer(
-        "A replayed request is executed on the current records. With --overwrite a SET or "
-        "DEL\n"
-        "overwrites newer writes, and an increment is added to the current value.\n"
-        "The exit code is 1 if a request was skipped or could not be replayed, otherwise 0.");
-    target_.add_option_to(command);
-    command->get_option("--admin")->needs("--replay");
-    return command;
-  }
-
-  int run() override {
-    if (!options_.replay) return list_losses(context().application, options_);
-    return target_.with_cluster([this](const discovered_cluster& found) {
-      return replay_losses(context().application, found.config, options_);
-    });
-  }
-
- private:
-  losses_options options_;
-  cluster_target target_{context()};
-};
-
 }  // namespace
 
-std::unique_ptr<cli_command> make_losses_command(const cli_context& context) {
-  return std::make_unique<losses_command>(context);
+void define_losses_command(const cli_context& context) {
+  auto& parser = context.parser;
+  const auto options = std::make_shared<losses_options>();
+  auto* command = parser.add_command(
+      "losses", "List or replay the lost writes in the loss journals of data directories");
+  command->add_option("--data", options->data_directories, "A node's data directory")->required();
+  command->add_flag("--json", options->json, "Print JSON, including the requests");
+  auto* replay =
+      command
+          ->add_flag("--replay", options->replay, "Resubmit the lost writes that were acknowledged")
+          ->excludes("--json");
+  const auto add_replay_flag = [&](const char* name, bool& value, const char* text) {
+    command->add_flag(name, value, text)->needs(replay);
+  };
+  add_replay_flag(
+      "--copies", options->include_copies,
+      "Also replay writes that another node executed (use if that node's journal is lost)");
+  command
+      ->add_option(
+          "--entry", options->entries,
+          "Replay only this entry, given as [SERVICE[/PARTITION]:]EPOCH/ENTRY from the listing")
+      ->needs(replay);
+  add_replay_flag("--uncertain", options->include_uncertain,
+                  "Also replay requests that may already have been executed again");
+  add_replay_flag("--overwrite", options->overwrite,
+                  "Also replay requests whose records may have been modified after the loss");
+  command->footer(
+      "A replayed request is executed on the current records. With --overwrite a SET or "
+      "DEL\n"
+      "overwrites newer writes, and an increment is added to the current value.\n"
+      "The exit code is 1 if a request was skipped or could not be replayed, otherwise 0.");
+  const auto target = add_admin_option(context, command);
+  command->get_option("--admin")->needs("--replay");
+  parser.set_handler(command, [&context, options, target] {
+    if (!options->replay) return list_losses(context.application, *options);
+    return target->with_cluster([&](const discovered_cluster& found) {
+      return replay_losses(context.application, found.config, *options);
+    });
+  });
 }
 
 }  // namespace understudy

@@ -82,11 +82,11 @@ std::string operator_client::take_receiver(std::vector<std::string>& words, std:
   return found.front();
 }
 
-int with_operator_client(const cluster_target& target, const app& application,
+void set_operator_action(const cli_context& context, CLI::App* command,
                          const std::function<void(const operator_client&)>& action) {
-  return target.with_cluster([&](const discovered_cluster& found) {
+  set_cluster_action(context, command, [&context, action](const discovered_cluster& found) {
     try {
-      action({application, found.config});
+      action({context.application, found.config});
       return exit_ok;
     } catch (const command_failure& e) {
       return report_failure(e.what(), e.code);

@@ -34,8 +34,8 @@ struct operator_client {
   const cluster_config& config;
 };
 
-/// Calls `action` with a client for the cluster of `target`, and returns the exit code.
-int with_operator_client(const cluster_target& target, const app& application,
+/// Like set_cluster_action(), for an `action` that uses a client, and may throw command_failure.
+void set_operator_action(const cli_context& context, CLI::App* command,
                          const std::function<void(const operator_client&)>& action);
 
 /// Returns the member `name` of `object` as text, or an empty string if there is none.

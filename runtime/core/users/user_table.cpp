@@ -4,12 +4,12 @@
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/records/key_set.hpp"
 #include "runtime/core/strings.hpp"
+#include "runtime/core/transport/capnp_body.hpp"
 #include "runtime/core/users/secret_mask.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <openssl/crypto.h>
-#include <openssl/evp.h>
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 
@@ -102,21 +102,6 @@ std::string toml_array_of(const std::vector<std::string>& values) {
     text += '"';
   }
   return "[" + text + "]";
-}
-
-/// Returns the bytes that the padded Base64 `text` encodes, or an empty string for invalid text.
-std::string decode_base64(std::string_view text) {
-  constexpr std::size_t text_bytes_max = 1024;
-  const auto padding = text.size() - (text.find_last_not_of('=') + 1);
-  if (text.size() > text_bytes_max || text.size() % 4 != 0 || padding > 2) return {};
-
-  // OpenSSL turns four characters into three bytes, even those of the padding, and returns -1 for
-  // invalid text.
-  std::array<unsigned char, text_bytes_max / 4 * 3> bytes{};
-  const int size =
-      EVP_DecodeBlock(bytes.data(), reinterpret_cast<const unsigned char*>(text.data()),
-                      static_cast<int>(text.size()));
-  return {bytes.begin(), bytes.begin() + std::max(size - static_cast<int>(padding), 0)};
 }
 
 /// Reads the table `[user.NAME]`. user_table::add() validates the result.
@@ -276,8 +261,10 @@ credentials parse_authorization(std::string_view header) {
   if (equals_ignoring_case(scheme, "Bearer")) return {.secret = std::string{value}};
   if (!equals_ignoring_case(scheme, "Basic")) return {};
 
-  // The value encodes "NAME:SECRET".
-  const auto decoded = decode_base64(value);
+  // The value is "NAME:SECRET" in padded Base64.
+  constexpr std::size_t value_bytes_max = 1024;
+  if (value.size() > value_bytes_max || value.size() % 4 != 0) return {};
+  const auto decoded = from_base64(value);
   const auto colon = decoded.find(':');
   if (colon == decoded.npos) return {};
   return {decoded.substr(0, colon), decoded.substr(colon + 1)};

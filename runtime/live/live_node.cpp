@@ -80,7 +80,7 @@ void live_node::stop() {
   watchdog_ = {};
   if (local_ && node_) local_->leave(node_->id);
   local_.reset();
-  certificate_monitor_.reset();
+  certificate_reloader_ = {};
 
   // The broker sends its last frames when it exits, and uses the I/O thread until then.
   if (links_) {
@@ -264,8 +264,10 @@ result<std::unique_ptr<live_node>> make_live_node(live_system& system,
     return followed.error();
   if (auto connected = live->connect(*context, cluster, self_config, options); !connected)
     return connected.error();
-  if (certificates)
-    live->certificate_monitor_ = std::make_unique<certificate_monitor>(context, certificates);
+  if (!certificates) return live;
+  const auto monitor = std::make_shared<certificate_monitor>(context, certificates);
+  live->certificate_reloader_ =
+      start_periodic_thread(std::chrono::seconds{1}, [monitor] { monitor->check(); });
   return live;
 }
 

@@ -21,7 +21,6 @@
 
 namespace understudy {
 
-class certificate_monitor;
 class io_thread;
 class live_disk;
 class live_executor;
@@ -80,9 +79,9 @@ class live_node {
   std::shared_ptr<live_executor> executor_;
   std::shared_ptr<live_disk> disk_;
   std::shared_ptr<live_busy_heartbeat> heartbeat_;
-  std::unique_ptr<certificate_monitor> certificate_monitor_;
   caf::actor links_;
   std::unique_ptr<io_thread> io_;
+  std::jthread certificate_reloader_;
   std::jthread users_reloader_;
   std::jthread watchdog_;
 };

@@ -1,7 +1,5 @@
 #include "runtime/live/net/tls/certificate_monitor.hpp"
 
-#include <condition_variable>
-
 namespace understudy {
 
 certificate_monitor::certificate_monitor(node_ptr node, std::shared_ptr<certificate_store> store)
@@ -17,19 +15,11 @@ certificate_monitor::certificate_monitor(node_ptr node, std::shared_ptr<certific
           "understudy_certificate_files_rejected",
           "1 while the certificate files are invalid and the previous files stay in use, else 0")) {
   report_expiry();
-  thread_ = std::jthread{[this](const std::stop_token& stop) { run(stop); }};
 }
 
-void certificate_monitor::run(const std::stop_token& stop) {
-  // Nobody notifies the variable. It only provides a sleep that a stop request interrupts.
-  std::mutex mutex;
-  std::unique_lock lock{mutex};
-  std::condition_variable_any stopped;
-  while (!stopped.wait_for(lock, stop, std::chrono::seconds{1},
-                           [&stop] { return stop.stop_requested(); })) {
-    reload();
-    report_expiry();
-  }
+void certificate_monitor::check() {
+  reload();
+  report_expiry();
 }
 
 void certificate_monitor::reload() {

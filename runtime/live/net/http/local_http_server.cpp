@@ -8,6 +8,7 @@
 #include "runtime/live/net/http/local_http_server.hpp"
 
 #include "runtime/core/transport/quiet_thread.hpp"
+#include "runtime/core/transport/socket.hpp"
 #include "runtime/live/net/http/http_connection_table.hpp"
 #include "runtime/live/net/http/http_exchange.hpp"
 #include "runtime/live/net/http/origin_check.hpp"
@@ -15,8 +16,6 @@
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
-#include <climits>
-#include <poll.h>
 #include <sys/eventfd.h>
 
 namespace understudy {
@@ -189,13 +188,12 @@ struct local_http_server::loop {
 
   /// Waits for `time`, or for a work item.
   void sleep_until(time_point time) const {
-    const auto rest = std::chrono::ceil<std::chrono::milliseconds>(time - now()).count();
-    pollfd wakeup{mailbox->wakeup_descriptor(), POLLIN, 0};
-    (void)::poll(&wakeup, 1, static_cast<int>(std::clamp<std::int64_t>(rest, 0, INT_MAX)));
+    const int wakeup = mailbox->wakeup_descriptor();
+    (void)is_readable_within(clamp_to_ms(time - now()), wakeup);
 
-    // Reset the descriptor, or the next poll() would return at once.
+    // Reset the descriptor, or the next wait would return at once.
     eventfd_t ignored = 0;
-    (void)::eventfd_read(wakeup.fd, &ignored);
+    (void)::eventfd_read(wakeup, &ignored);
   }
 
   /// Advances the driver of the request `id`, unless the request has ended.

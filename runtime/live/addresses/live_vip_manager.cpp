@@ -20,11 +20,11 @@ auto bind_to_actor(caf::actor receiver, Function on_done) {
 
 }  // namespace
 
-result<std::shared_ptr<live_vip_manager>> live_vip_manager::open(
+result<std::shared_ptr<vip_manager>> live_vip_manager::open(
     vip_options options, std::vector<ip_prefix>& stale_addresses) {
   auto worker = vip_worker::open(std::move(options), stale_addresses);
   if (!worker) return worker.error();
-  return std::shared_ptr<live_vip_manager>{new live_vip_manager{std::move(*worker)}};
+  return std::shared_ptr<vip_manager>{new live_vip_manager{std::move(*worker)}};
 }
 
 void live_vip_manager::watch(caf::actor watcher, event_callback f) {

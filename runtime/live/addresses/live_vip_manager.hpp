@@ -14,8 +14,8 @@ class live_vip_manager final : public vip_manager {
   /// that a previous process left on the network interface, and appends the removed addresses to
   /// `stale_addresses`. Fails with a one-line message for the operator if Linux capabilities are
   /// missing or the interface does not exist.
-  static result<std::shared_ptr<live_vip_manager>> open(vip_options options,
-                                                        std::vector<ip_prefix>& stale_addresses);
+  static result<std::shared_ptr<vip_manager>> open(vip_options options,
+                                                   std::vector<ip_prefix>& stale_addresses);
 
   void watch(caf::actor watcher, event_callback f) override;
   void acquire(time_point until, caf::actor receiver, status_callback on_done) override;

@@ -29,9 +29,8 @@ int run_delete_service(const cluster_config& config, const std::string& name) {
   if ((*response).status != 200) return report_failure(explanation_in(*response));
 
   capnp::MallocMessageBuilder arena;
-  auto reply = arena.initRoot<message::NodeCommandReply>();
-  if (from_json((*response).body, reply, unknown_fields::skip))
-    warn_of_nodes_behind(read_names(reply.asReader().getBehind()));
+  const auto reply = read_json<message::NodeCommandReply>((*response).body, arena);
+  warn_of_nodes_behind(read_names(reply.getBehind()));
   print_line("deleted the service {}; the nodes remove its files", name);
   return exit_ok;
 }

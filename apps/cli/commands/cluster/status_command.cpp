@@ -7,6 +7,7 @@
 #include "apps/cli/commands/cluster_target.hpp"
 #include "apps/cli/commands/table.hpp"
 #include "runtime/core/json/json.hpp"
+#include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
 
 #include <capnp/message.h>
@@ -246,12 +247,10 @@ void print_addresses(cluster_status::Reader cluster) {
   for (auto node : cluster.getNodes())
     for (auto status : node.getStatus().getServices()) {
       if (status.getAddresses().size() == 0) continue;
-      std::string addresses;
-      for (auto each : status.getAddresses())
-        addresses += (addresses.empty() ? "" : ", ") + std::string{each};
       const bool holds = status.getRole() == message::Role::ACTIVE;
       print_line("{}: {} {} {}: {}", status.getName().cStr(), node.getNode().cStr(),
-                 holds ? "holds" : "does not hold", addresses, status.getReason().cStr());
+                 holds ? "holds" : "does not hold",
+                 fmt::join(read_names(status.getAddresses()), ", "), status.getReason().cStr());
     }
 }
 

@@ -275,12 +275,11 @@ int run_backup_command(const discovered_cluster& found, const backup_command_opt
   if (const auto opened = target.open(options.to); !opened) return usage_error(opened.error().text);
   catch_interruptions();
   progress_display progress;
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto report = take_backup_from_majority(
       admin_transport(config, options.node), found.minority,
       {.backup_id = random_attempt_id(),
        .cluster = config.name,
-       .now_ms = now / std::chrono::milliseconds{1},
+       .now_ms = command_time_ms(),
        .best_effort = options.best_effort,
        .freezes = options.freeze,
        .on_progress = [&](auto& size) { progress.show("copying: " + describe_size(size)); }},

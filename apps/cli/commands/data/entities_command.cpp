@@ -4,9 +4,9 @@
 #include "apps/cli/command_table.hpp"
 #include "apps/cli/commands/data/operator_client.hpp"
 #include "apps/cli/output.hpp"
+#include "runtime/core/strings.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <random>
 #include <set>
 #include <thread>
@@ -33,13 +33,13 @@ struct entities_options {
 
 using nlohmann::json;
 
-std::uint64_t parse_seconds(const std::string& text) {
-  std::uint32_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const std::map<std::string, std::uint64_t> units{{"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86400}};
-  if (error != std::errc{} || !units.contains(end))
+std::uint64_t parse_seconds(std::string_view text) {
+  const auto number = take_number<std::uint32_t>(text);
+  const std::map<std::string_view, std::uint64_t> units{
+      {"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86400}};
+  if (!number || !units.contains(text))
     throw command_failure{"--stuck: write a time such as 30s, 5m, 2h or 1d"};
-  return number * units.at(end);
+  return *number * units.at(text);
 }
 
 /// Describes the start and the duration of a step or its undo. actors/admin/dashboard/web/tools.js

@@ -144,8 +144,7 @@ std::optional<http_response> http_connection_table::admit_body(handle connection
     if (evict_upload_of_other_user(connection, limit)) continue;
     move(connection, uploading);
     return overloaded_response("the request bodies at this node have reached their limit of " +
-                               std::to_string(limit >> 20) +
-                               " MiB; retry later, or raise memory_max");
+                               mebibytes_text(limit) + "; retry later, or raise memory_max");
   }
   return std::nullopt;
 }

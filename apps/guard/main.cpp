@@ -14,7 +14,6 @@ using settings_action = std::function<int(const guard::config& settings)>;
 
 struct cli_options {
   understudy::run_options run;
-  understudy::certs_options certs;
   understudy::users_options users;
   std::string node;
   std::string maintenance;
@@ -85,15 +84,13 @@ void add_check(command_parser& parser) {
   });
 }
 
-void add_certs(command_parser& parser, understudy::certs_options& options) {
+void add_certs(command_parser& parser) {
   const auto load_cluster = [&parser]() -> understudy::result<understudy::cluster_config> {
     const auto loaded = guard::load(parser.config_file(), local_nodes{""});
     if (!loaded) return loaded.error();
     return (*loaded).cluster;
   };
-  parser.set_handler(understudy::add_certs_command(parser, options), [&options, load_cluster] {
-    return understudy::run_certs_command(options, load_cluster);
-  });
+  understudy::add_certs_command(parser, load_cluster);
 }
 
 /// `guard` keeps its users in a file, which `--file` or the configuration names.
@@ -129,7 +126,7 @@ void add_commands(command_parser& parser, cli_options& cli) {
   add_handover(parser);
   add_takeover(parser, cli);
   add_check(parser);
-  add_certs(parser, cli.certs);
+  add_certs(parser);
   add_users(parser, cli.users);
   add_maintenance(parser, cli);
 }

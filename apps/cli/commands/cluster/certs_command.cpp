@@ -16,6 +16,15 @@ namespace understudy {
 
 namespace {
 
+struct certs_options {
+  std::string action;  ///< One of init, node and user.
+  std::string name;
+  std::string directory = "certs";
+  std::optional<int> days;  ///< nullopt selects 3650 for an authority, and otherwise 365.
+  std::vector<std::string> hosts;
+  std::vector<std::string> permitted;  ///< For `init`: the name constraints.
+};
+
 bool is_plain_host(std::string host, const std::string& cluster) {
   host = to_lower(host);
   if (host.starts_with("*.")) host.erase(0, 2);
@@ -51,8 +60,7 @@ result<certificate_request> certificate_request_for(const cluster_config& config
       certificate_kind::user, {user_certificate_name(config.name, name)}, validity};
 }
 
-}  // namespace
-
+/// Creates a certificate authority, or issues a certificate. Returns the exit code.
 int run_certs_command(const certs_options& options,
                       const std::function<result<cluster_config>()>& load_cluster) {
   if (options.action == "init") {
@@ -82,23 +90,27 @@ int run_certs_command(const certs_options& options,
   return exit_ok;
 }
 
-CLI::App* add_certs_command(command_parser& parser, certs_options& options) {
+}  // namespace
+
+void add_certs_command(command_parser& parser,
+                       const std::function<result<cluster_config>()>& load_cluster) {
+  const auto options = std::make_shared<certs_options>();
   auto* command = parser.add_command_with_actions(
-      "certs", "Create a certificate authority, or a certificate for TLS", options.action);
+      "certs", "Create a certificate authority, or a certificate for TLS", options->action);
   auto* init = parser.add_action(command, "init", "Create a certificate authority");
-  init->add_option("--permit", options.permitted,
+  init->add_option("--permit", options->permitted,
                    "Sign only for this domain or network, such as 10.0.0.0/8")
       ->allow_extra_args(false);
   auto* node = parser.add_action(command, "node", "Issue the certificate of a node");
-  node->add_option("NAME", options.name, "The name of the node")->required();
-  node->add_option("--host", options.hosts, "Another DNS name or IP address of the node")
+  node->add_option("NAME", options->name, "The name of the node")->required();
+  node->add_option("--host", options->hosts, "Another DNS name or IP address of the node")
       ->allow_extra_args(false);
   auto* user = parser.add_action(command, "user", "Issue the certificate of a user");
-  user->add_option("NAME", options.name, "The name of the user")->required();
+  user->add_option("NAME", options->name, "The name of the user")->required();
   for (auto* each : {init, node, user}) {
-    each->add_option("--dir", options.directory, "The authority's directory")
+    each->add_option("--dir", options->directory, "The authority's directory")
         ->capture_default_str();
-    each->add_option("--days", options.days, "The lifetime")
+    each->add_option("--days", options->days, "The lifetime")
         ->check(CLI::Range(1, 36'500))
         ->default_str(each == init ? "3650" : "365");
   }
@@ -107,15 +119,13 @@ CLI::App* add_certs_command(command_parser& parser, certs_options& options) {
       "to\n"
       "DIR/NAME. Run the command again to renew a certificate; a running node loads the new "
       "files.");
-  return command;
+  parser.set_handler(command,
+                     [options, load_cluster] { return run_certs_command(*options, load_cluster); });
 }
 
 void define_certs_command(const cli_context& context) {
-  const auto options = std::make_shared<certs_options>();
-  context.parser.set_handler(add_certs_command(context.parser, *options), [&context, options] {
-    return run_certs_command(*options,
-                             [&] { return load_command_file(context, file_purpose::running); });
-  });
+  add_certs_command(context.parser,
+                    [&context] { return load_command_file(context, file_purpose::running); });
 }
 
 }  // namespace understudy

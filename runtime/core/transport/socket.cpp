@@ -39,14 +39,11 @@ failure listen_error(const endpoint& address, const std::string& label, int erro
 
 /// Enables TCP keepalive for the connections that `listener` accepts, which inherit the options.
 /// The kernel then closes a connection four minutes after the client's machine has vanished.
-void enable_keepalive(const owned_socket& listener) {
-  const auto set = [&](int level, int option, int value) {
-    (void)::setsockopt(listener.get(), level, option, &value, sizeof value);
-  };
-  set(SOL_SOCKET, SO_KEEPALIVE, 1);
-  set(IPPROTO_TCP, TCP_KEEPIDLE, 120);  // Seconds until the first probe.
-  set(IPPROTO_TCP, TCP_KEEPINTVL, 30);  // Seconds between two probes.
-  set(IPPROTO_TCP, TCP_KEEPCNT, 4);
+void enable_keepalive(int listener) {
+  set_socket_option(listener, SOL_SOCKET, SO_KEEPALIVE, 1);
+  set_socket_option(listener, IPPROTO_TCP, TCP_KEEPIDLE, 120);  // Seconds until the first probe.
+  set_socket_option(listener, IPPROTO_TCP, TCP_KEEPINTVL, 30);  // Seconds between two probes.
+  set_socket_option(listener, IPPROTO_TCP, TCP_KEEPCNT, 4);
 }
 
 /// Opens `socket` and binds the socket to `address`. Returns 0 or an errno value.
@@ -57,16 +54,15 @@ int bind_one(owned_socket& socket, const resolved_address& address, bool stream)
 
   // A socket on [::] must also serve IPv4, whatever the system's default is.
   const int descriptor = socket.get();
-  const int on = 1;
-  const int off = 0;
   if (address.storage.ss_family == AF_INET6)
-    (void)::setsockopt(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off);
+    set_socket_option(descriptor, IPPROTO_IPV6, IPV6_V6ONLY, 0);
 
   if (stream) {
-    enable_keepalive(socket);
+    enable_keepalive(descriptor);
 
     // A restarted node must get its port while old connections are in TIME_WAIT. For UDP, the
     // option would let several sockets share the port.
+    const int on = 1;
     if (::setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0) return errno;
   }
 
@@ -192,6 +188,15 @@ result<std::vector<owned_socket>> listen_on_all(const endpoint& address, const s
 result<std::vector<owned_socket>> bind_datagrams(const endpoint& address,
                                                  const std::string& label) {
   return bind_to(address, label, /*stream=*/false);
+}
+
+void set_socket_option(int descriptor, int level, int option, int value) {
+  (void)::setsockopt(descriptor, level, option, &value, sizeof value);
+}
+
+void reset_at_close(int descriptor) {
+  const linger no_linger{1, 0};
+  (void)::setsockopt(descriptor, SOL_SOCKET, SO_LINGER, &no_linger, sizeof no_linger);
 }
 
 bool is_readable_within(std::chrono::milliseconds limit, int descriptor, int other) {

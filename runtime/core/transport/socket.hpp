@@ -78,6 +78,11 @@ result<std::vector<owned_socket>> listen_on_all(const endpoint& address, const s
 /// Opens blocking UDP sockets that are bound to `address`. Otherwise behaves like listen_on_all().
 result<std::vector<owned_socket>> bind_datagrams(const endpoint& address, const std::string& label);
 
+/// Sets an option that the socket can do without, and so ignores a failure.
+void set_socket_option(int descriptor, int level, int option, int value);
+/// Makes close() drop the unsent bytes and send a reset, which leaves no connection in TIME_WAIT.
+void reset_at_close(int descriptor);
+
 /// Blocks until `descriptor` or `other` is readable, and returns false if that takes longer than
 /// `limit`. A negative limit means none, and a negative descriptor is never readable.
 bool is_readable_within(std::chrono::milliseconds limit, int descriptor, int other = -1);

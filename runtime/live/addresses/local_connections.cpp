@@ -45,8 +45,7 @@ bool is_connection_at(int descriptor, const std::vector<ip_prefix>& addresses) {
 
 void reset_connection(int descriptor) {
   // Without this option, the kernel sends nothing from an address that it no longer has.
-  const int on = 1;
-  (void)::setsockopt(descriptor, SOL_IP, IP_TRANSPARENT, &on, sizeof on);
+  set_socket_option(descriptor, SOL_IP, IP_TRANSPARENT, 1);
 
   // Connecting to AF_UNSPEC aborts the connection with a reset, and keeps the descriptor open.
   const sockaddr disconnect{.sa_family = AF_UNSPEC, .sa_data = {}};

@@ -124,11 +124,7 @@ class live_stream final : public byte_stream {
     (void)::shutdown(socket_->fd(), SHUT_WR);
   }
 
-  void discard_output() override {
-    // A linger time of zero makes close() drop the unsent bytes, and send a reset.
-    const linger reset{1, 0};
-    (void)::setsockopt(socket_->fd(), SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
-  }
+  void discard_output() override { reset_at_close(socket_->fd()); }
 
  private:
   static constexpr std::size_t record_bytes_max = 16u << 10;

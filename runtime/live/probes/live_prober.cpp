@@ -57,7 +57,7 @@ kj::Promise<probe_result> probe_port(io_loop& io, const probe_request& probe) {
         }
 
         // Thousands of probes in TIME_WAIT would fill the kernel's connection table.
-        reset_at_close(made.socket);
+        reset_at_close(made.socket.get());
         if (probe.kind == probe_kind::tcp) return probe_result{true, {}};
         auto stream = io.stream_of(std::move(made.socket));
         return probe_http(*stream, probe).attach(kj::mv(stream));

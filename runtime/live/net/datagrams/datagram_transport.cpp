@@ -47,9 +47,8 @@ status datagram_transport::bind(const endpoint& local) {
   const auto number = sockets_.empty() ? 0 : sockets_.back().local + 1;
   for (auto& socket : *opened) {
     // Request the ICMP errors. The option for the other IP version may fail, which is harmless.
-    const int on = 1;
-    (void)::setsockopt(socket.get(), IPPROTO_IP, IP_RECVERR, &on, sizeof on);
-    (void)::setsockopt(socket.get(), IPPROTO_IPV6, IPV6_RECVERR, &on, sizeof on);
+    set_socket_option(socket.get(), IPPROTO_IP, IP_RECVERR, 1);
+    set_socket_option(socket.get(), IPPROTO_IPV6, IPV6_RECVERR, 1);
 
     // An IPv6 socket on the wildcard address also serves IPv4.
     resolved_address own;

@@ -24,8 +24,7 @@ result<http_response> http_call(const endpoint& address, http_request request,
     if (!dialed.socket)
       return failure{errc::unreachable,
                      dialed.refused ? "nothing listens at " + host : dialed.error};
-    const int on = 1;
-    (void)::setsockopt(dialed.socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    set_socket_option(dialed.socket.get(), IPPROTO_TCP, TCP_NODELAY, 1);
 
     // From here on, any wait may throw. `error` says what a failure means at the current step.
     io.interrupt_at(kj::mv(expired), "timeout");

@@ -164,8 +164,7 @@ class http_loop final : private kj::TaskSet::ErrorHandler {
 
     owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
     if (socket) {
-      const int on = 1;
-      (void)::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+      set_socket_option(socket.get(), IPPROTO_TCP, TCP_NODELAY, 1);
       dispatcher_.dispatch(
           std::make_shared<tls_connection>(tls_connection{std::move(socket), nullptr}));
       return kj::READY_NOW;

@@ -105,7 +105,7 @@ connected_socket finish_connect(owned_socket socket) {
   (void)::getsockopt(socket.get(), SOL_SOCKET, SO_ERROR, &error, &size);
   if (error != 0) return {{}, error};
   if (!is_connected_to_itself(socket.get())) return {std::move(socket)};
-  reset_at_close(socket);  // A socket in TIME_WAIT would keep the peer from using its port.
+  reset_at_close(socket.get());  // A socket in TIME_WAIT would keep the peer from using its port.
   return {{}, ECONNREFUSED};
 }
 
@@ -160,14 +160,8 @@ int bind_source(int descriptor, const std::vector<resolved_address>& local,
 
   const auto source = with_port(sources.front(), 0);
   // Lets connect() choose the port, which connections to other peers can then share.
-  const int on = 1;
-  (void)::setsockopt(descriptor, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
+  set_socket_option(descriptor, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
   return ::bind(descriptor, source.get(), source.size) == 0 ? 0 : errno;
-}
-
-void reset_at_close(const owned_socket& socket) {
-  const linger no_linger{1, 0};
-  (void)::setsockopt(socket.get(), SOL_SOCKET, SO_LINGER, &no_linger, sizeof no_linger);
 }
 
 }  // namespace understudy

@@ -41,7 +41,5 @@ std::vector<resolved_address> local_addresses_of(const std::vector<owned_socket>
 /// choice to the route if there are several, or none. Returns 0 or an errno value.
 int bind_source(int descriptor, const std::vector<resolved_address>& local,
                 const resolved_address& to);
-/// Makes the socket close with a reset, which leaves no connection in TIME_WAIT.
-void reset_at_close(const owned_socket& socket);
 
 }  // namespace understudy

@@ -12,15 +12,14 @@ namespace {
 /// Makes the kernel close the connection if the peer accepts no data for 2.5 times `timeout`. The
 /// broker then reconnects, instead of waiting for TCP retransmissions, which back off to minutes.
 void set_tcp_user_timeout(int descriptor, std::chrono::milliseconds timeout) {
-  const auto ms = static_cast<unsigned>(std::max<std::int64_t>(1000, timeout.count() * 5 / 2));
-  (void)::setsockopt(descriptor, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
+  const auto ms = static_cast<int>(std::max<std::int64_t>(1000, timeout.count() * 5 / 2));
+  set_socket_option(descriptor, IPPROTO_TCP, TCP_USER_TIMEOUT, ms);
 }
 
 /// Bounds the unsent bytes in the kernel. A heartbeat cannot overtake these bytes, and a slow link
 /// needs a long time for megabytes.
 void limit_unsent_bytes(int descriptor) {
-  const unsigned bytes = 256u << 10;
-  (void)::setsockopt(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+  set_socket_option(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, 256 << 10);
 }
 
 }  // namespace

@@ -184,8 +184,7 @@ class tls_acceptor::worker {
       if (!socket && errno != EAGAIN) return false;  // For example, no descriptor is left.
       if (!socket) break;
 
-      const int on = 1;
-      (void)::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+      set_socket_option(socket.get(), IPPROTO_TCP, TCP_NODELAY, 1);
       auto peer = peer_address_text(socket.get());
       auto source = source_of(socket.get());
       enter(silent_, {{std::move(socket), nullptr}, std::move(peer), std::move(source)}, EPOLLIN);

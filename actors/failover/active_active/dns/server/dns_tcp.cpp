@@ -48,8 +48,7 @@ class tcp_responder {
 
   void admit(owned_socket socket) {
     // A response is one small write, which must not wait for more data.
-    const int on = 1;
-    (void)::setsockopt(socket.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    set_socket_option(socket.get(), IPPROTO_TCP, TCP_NODELAY, 1);
 
     // Make room. The closed connections go first, and then the one that has been idle longest.
     while (!connections_.empty() && !connections_.front().stream.get()) connections_.pop_front();

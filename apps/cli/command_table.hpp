@@ -4,7 +4,6 @@
 #include "apps/cli/command.hpp"
 
 #include <array>
-#include <memory>
 
 namespace understudy {
 
@@ -27,8 +26,6 @@ void define_restore_command(const cli_context& context);
 void define_openapi_command(const cli_context& context);
 void define_lead_command(const cli_context& context);
 void define_call_command(const cli_context& context);
-
-std::unique_ptr<cli_command> make_settings_command(const cli_context& context);
 
 /// The commands in the order of `--help`.
 inline constexpr std::array command_table{

@@ -37,11 +37,6 @@ int run_checked(const command_parser::command_handler& command, const app& appli
 
 }  // namespace
 
-void define_settings_command(const cli_context& context) {
-  const std::shared_ptr<cli_command> command = make_settings_command(context);
-  context.parser.set_handler(command->add_to(context.parser), [command] { return command->run(); });
-}
-
 int main(int argc, char** argv, const app_factory& make_app) {
   reset_inherited_state();
   const auto application = make_app();

@@ -12,7 +12,7 @@ result<cluster_config> load_command_file(const cli_context& context, file_purpos
                      command_language_of(context.application), local_nodes{""}, purpose);
 }
 
-void cluster_target::add_option_to(CLI::App* command) {
+cluster_target::cluster_target(const cli_context& context, CLI::App* command) : context_(context) {
   for (auto* action : command_parser::actions_of(command))
     action->add_option("--admin", admin_,
                        "The admin address of any node, HOST:PORT. Needs no configuration file");
@@ -46,16 +46,9 @@ int cluster_target::with_cluster_of(const cluster_config& file,
   return action(*found);
 }
 
-std::shared_ptr<const cluster_target> add_admin_option(const cli_context& context,
-                                                       CLI::App* command) {
-  auto target = std::make_shared<cluster_target>(context);
-  target->add_option_to(command);
-  return target;
-}
-
 void set_cluster_action(const cli_context& context, CLI::App* command,
                         const cluster_target::cluster_action& action) {
-  const auto target = add_admin_option(context, command);
+  const auto target = std::make_shared<cluster_target>(context, command);
   context.parser.set_handler(command, [target, action] { return target->with_cluster(action); });
 }
 

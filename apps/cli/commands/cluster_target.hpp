@@ -21,10 +21,10 @@ class cluster_target {
   using file_action = std::function<int(const cluster_config& file)>;
   using cluster_action = std::function<int(const discovered_cluster& found)>;
 
-  explicit cluster_target(const cli_context& context) : context_(context) {}
+  /// Adds `--admin` to `command`, or to each of its actions. The parser stores the value in this
+  /// object, so the command's handler must keep it.
+  cluster_target(const cli_context& context, CLI::App* command);
 
-  /// Adds `--admin` to `command`, or to each of its actions.
-  void add_option_to(CLI::App* command);
   /// Returns true if `--admin` is given.
   bool has_admin_address() const { return !admin_.empty(); }
 
@@ -42,11 +42,6 @@ class cluster_target {
   const cli_context& context_;
   std::string admin_;
 };
-
-/// Adds `--admin` to `command`, or to each of its actions. The command's handler must keep the
-/// result.
-std::shared_ptr<const cluster_target> add_admin_option(const cli_context& context,
-                                                       CLI::App* command);
 
 /// Adds `--admin` to `command`, and sets a handler that passes `action` to with_cluster().
 void set_cluster_action(const cli_context& context, CLI::App* command,

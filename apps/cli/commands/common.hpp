@@ -37,12 +37,6 @@ inline int print_response(const http_response& response) {
   return response.status == 400 || response.status == 404 ? exit_usage : exit_failed;
 }
 
-/// Returns the wall-clock time of the command's machine, for a change that no cluster takes part
-/// in.
-inline std::int64_t command_time_ms() {
-  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds{1};
-}
-
 /// The place where a command reads and replaces the settings or the users.
 struct text_store {
   std::function<result<std::string>()> load;

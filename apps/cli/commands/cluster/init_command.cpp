@@ -48,7 +48,7 @@ void define_init_command(const cli_context& context) {
   auto* command = parser.add_command(
       "init", "Create the cluster, once all nodes of the file run and are empty");
   command->footer("The command is safe to repeat. The exit code is 0 if the cluster exists.");
-  const auto target = add_admin_option(context, command);
+  const auto target = std::make_shared<cluster_target>(context, command);
   parser.set_handler(command, [target] {
     return target->with_file([&](const cluster_config& file) {
       return target->with_cluster_of(file, [&](const discovered_cluster& found) {

@@ -47,7 +47,7 @@ void define_services_command(const cli_context& context) {
   parser.add_words(remove, options->words, "NAME", 1, 1);
   remove->add_flag("--yes", options->is_confirmed, "Confirm that the records are lost for good");
   remove->footer("All nodes must be running. The command is safe to repeat.");
-  const auto target = add_admin_option(context, command);
+  const auto target = std::make_shared<cluster_target>(context, command);
   parser.set_handler(command, [options, target] {
     const auto& name = options->words.front();
     if (name.empty() || name.find_first_of("/.") != name.npos)

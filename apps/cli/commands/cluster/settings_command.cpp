@@ -12,6 +12,7 @@
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/json/json.hpp"
 #include "runtime/core/users/user_table.hpp"
+#include "runtime/live/posix/live_clock.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/settings/repair.hpp"
@@ -27,6 +28,9 @@ namespace {
 struct settings_options {
   std::string action = "show";  ///< One of show and apply.
   bool dry_run = false;
+  std::string data;  ///< The data directory of a stopped node, or empty.
+
+  bool needs_file() const { return action == "apply"; }
 };
 
 /// Opens the store of the settings or of the users.
@@ -117,51 +121,15 @@ int run_settings_command(const settings_options& options, const cluster_config& 
   return exit_ok;
 }
 
-class settings_command final : public cli_command {
- public:
-  using cli_command::cli_command;
-
-  CLI::App* add_to(command_parser& parser) override {
-    auto* command = parser.add_command_with_actions(
-        "settings", "Show or change the cluster's shared settings", options_.action);
-    parser.add_action(command, "show", "Print the shared settings");
-    parser
-        .add_action(command, "apply",
-                    "Commit the tables of the configuration file, apart from [[node]]")
-        ->add_flag("--dry-run", options_.dry_run, "Only print and check the difference");
-    target_.add_option_to(command);
-    add_data_option(command, data_);
-    return command;
-  }
-
-  int run() override {
-    if (!data_.empty()) return run_on_stopped_node();
-    const auto run_with_file = [this](const cluster_config& file) {
-      return target_.with_cluster_of(file, [&](const discovered_cluster& found) {
-        return run_settings_command(options_, file,
-                                    [&](store_options how) { return cluster_store(found, how); });
-      });
-    };
-    return target_.with_file(run_with_file, needs_file());
-  }
-
- private:
-  bool needs_file() const { return options_.action == "apply"; }
-
-  int run_on_stopped_node() const {
-    const auto file =
-        needs_file() ? load_command_file(context(), file_purpose::settings) : cluster_config{};
-    if (!file) return usage_error(file.error().text);
-    if (needs_file()) validate_entities(context().application, *file);
-    return run_settings_command(options_, *file, [this](store_options how) {
-      return offline_store(context().application, data_, how);
-    });
-  }
-
-  settings_options options_;
-  std::string data_;  ///< The data directory of a stopped node, or empty.
-  cluster_target target_{context()};
-};
+int run_settings_on_stopped_node(const cli_context& context, const settings_options& options) {
+  const auto file =
+      options.needs_file() ? load_command_file(context, file_purpose::settings) : cluster_config{};
+  if (!file) return usage_error(file.error().text);
+  if (options.needs_file()) validate_entities(context.application, *file);
+  return run_settings_command(options, *file, [&](store_options how) {
+    return offline_store(context.application, options.data, how);
+  });
+}
 
 }  // namespace
 
@@ -236,7 +204,7 @@ result<text_store> offline_store(const app& application, const std::string& dire
   const auto save = [&application, earlier, options, current, view,
                      disk = *storage](const std::string& wanted) -> status {
     const auto text = options.is_users
-                          ? revise_users(current.text, wanted, command_time_ms(), options.is_forced)
+                          ? revise_users(current.text, wanted, wall_clock_ms(), options.is_forced)
                           : wanted;
     if (!text) return text.error();
     auto next = earlier;
@@ -268,8 +236,28 @@ void add_data_option(CLI::App* command, std::string& directory) {
         ->excludes("--admin");
 }
 
-std::unique_ptr<cli_command> make_settings_command(const cli_context& context) {
-  return std::make_unique<settings_command>(context);
+void define_settings_command(const cli_context& context) {
+  auto& parser = context.parser;
+  const auto options = std::make_shared<settings_options>();
+  auto* command = parser.add_command_with_actions(
+      "settings", "Show or change the cluster's shared settings", options->action);
+  parser.add_action(command, "show", "Print the shared settings");
+  parser
+      .add_action(command, "apply",
+                  "Commit the tables of the configuration file, apart from [[node]]")
+      ->add_flag("--dry-run", options->dry_run, "Only print and check the difference");
+  const auto target = std::make_shared<cluster_target>(context, command);
+  add_data_option(command, options->data);
+  parser.set_handler(command, [&context, options, target] {
+    if (!options->data.empty()) return run_settings_on_stopped_node(context, *options);
+    const auto run_with_file = [&](const cluster_config& file) {
+      return target->with_cluster_of(file, [&](const discovered_cluster& found) {
+        return run_settings_command(*options, file,
+                                    [&](store_options how) { return cluster_store(found, how); });
+      });
+    };
+    return target->with_file(run_with_file, options->needs_file());
+  });
 }
 
 }  // namespace understudy

@@ -9,6 +9,7 @@
 #include "runtime/core/transport/socket.hpp"
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/posix/atomic_file.hpp"
+#include "runtime/live/posix/live_clock.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -136,7 +137,7 @@ int run_users_command(const users_options& options) {
   const bool is_new = options.action == "add" && !std::filesystem::exists(path);
   const auto previous = is_new ? std::string{} : load_text(options.file);
   const auto save = [&](const std::string& wanted) {
-    const auto text = revise_users(*previous, wanted, command_time_ms(), options.force);
+    const auto text = revise_users(*previous, wanted, wall_clock_ms(), options.force);
     return text ? write_atomically(path, *text) : text.error();
   };
   return run_users_command(options, {[&] { return previous; }, save});
@@ -181,7 +182,7 @@ void define_users_command(const cli_context& context) {
   auto& parser = context.parser;
   const auto options = std::make_shared<users_options>();
   auto* command = add_users_command(parser, *options);
-  const auto target = add_admin_option(context, command);
+  const auto target = std::make_shared<cluster_target>(context, command);
   add_data_option(command, options->data);
   for (auto* action : command_parser::actions_of(command))
     action->get_option("--file")->excludes("--admin", "--data");

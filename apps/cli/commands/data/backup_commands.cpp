@@ -13,6 +13,7 @@
 #include "runtime/core/transport/posix_error.hpp"
 #include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/posix/atomic_file.hpp"
+#include "runtime/live/posix/live_clock.hpp"
 
 #include <fmt/chrono.h>
 #include <fmt/format.h>
@@ -279,7 +280,7 @@ int run_backup_command(const discovered_cluster& found, const backup_command_opt
       admin_transport(config, options.node), found.minority,
       {.backup_id = random_attempt_id(),
        .cluster = config.name,
-       .now_ms = command_time_ms(),
+       .now_ms = wall_clock_ms(),
        .best_effort = options.best_effort,
        .freezes = options.freeze,
        .on_progress = [&](auto& size) { progress.show("copying: " + describe_size(size)); }},
@@ -459,7 +460,7 @@ void define_restore_command(const cli_context& context) {
       "and the same `partitions` or a multiple. The cluster rejects requests until the restore\n"
       "has finished. After an interruption, run the command again. The restored cluster\n"
       "does not act on the world until --resume, which also works later, without --from.");
-  const auto target = add_admin_option(context, command);
+  const auto target = std::make_shared<cluster_target>(context, command);
   command->get_option("--admin")->excludes("--verify-only");
   parser.set_handler(command, [&context, options, target] {
     if (options->verify_only) return run_restore_command(context, nullptr, *options);

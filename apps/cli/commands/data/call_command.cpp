@@ -158,7 +158,7 @@ void define_call_command(const cli_context& context) {
   parser.add_words(command, options->words,
                    "[SERVICE] ENTITY KEY [REQUEST [JSON]], or [SERVICE] TYPE JSON", 2, 5);
   command->footer(call_help_text(context.application));
-  const auto target = add_admin_option(context, command);
+  const auto target = std::make_shared<cluster_target>(context, command);
   parser.set_handler(command, [&context, options, target] {
     return target->with_file([&](const cluster_config& file) {
       // A request for one of the file's nodes must not wait for the others.

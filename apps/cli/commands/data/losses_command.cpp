@@ -148,7 +148,7 @@ void define_losses_command(const cli_context& context) {
       "DEL\n"
       "overwrites newer writes, and an increment is added to the current value.\n"
       "The exit code is 1 if a request was skipped or could not be replayed, otherwise 0.");
-  const auto target = add_admin_option(context, command);
+  const auto target = std::make_shared<cluster_target>(context, command);
   command->get_option("--admin")->needs("--replay");
   parser.set_handler(command, [&context, options, target] {
     if (!options->replay) return list_losses(context.application, *options);

@@ -186,8 +186,7 @@ class leader final : public node_actor {
     const bool has_quorum = group_.acknowledge == acknowledgement::async ||
                             peers.summarize().reachable + 1 >= group_.majority();
     const bool is_responsible = core_->is_serving() && has_quorum && peers.is_first_reachable();
-    if (!is_responsible) return periodic_task_result{false};
-    return periodic_task_result{core_->run_periodic_task(task)};
+    return is_responsible ? core_->run_periodic_task(task) : periodic_task_result{};
   }
 
   // -- Progress and routing

@@ -8,6 +8,7 @@
 #include "actors/replication/multi_writer/replica_core.hpp"
 #include "actors/replication/multi_writer/reporting.hpp"
 #include "actors/replication/multi_writer/routing/request_router.hpp"
+#include "actors/replication/replica/scheduling/periodic_tasks.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "runtime/core/timer.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
@@ -31,6 +32,7 @@ class replica final : public node_actor {
         group_(std::move(replica_group)),
         coordinator_(std::move(coordinator)) {
     set_stop_handler([this] { core_->stop(); });
+    for (const auto& each : group_.service.periodic_tasks()) tasks_.push_back({each});
   }
 
   const char* name() const override { return "leaderless replica"; }
@@ -111,8 +113,10 @@ class replica final : public node_actor {
   }
 
   void run(std::size_t task) {
-    const bool has_more = core_->is_serving() && core_->run_periodic_task(tasks_[task]);
-    post(coordinator_, task_finished{task, has_more});
+    periodic_task_result outcome;
+    if (core_->is_serving()) outcome = core_->run_periodic_task(tasks_[task].definition);
+    tasks_[task].report(node(), group_.name(), outcome);
+    post(coordinator_, task_finished{task, outcome.has_more});
   }
 
   /// Returns true if at least half of the replicas are short of disk space, so that the others
@@ -243,8 +247,7 @@ class replica final : public node_actor {
   }
 
   multi_writer::group group_;
-  /// Copies, whose captures belong to this partition.
-  std::vector<service::periodic_task> tasks_ = group_.service.periodic_tasks();
+  std::vector<partition_task> tasks_;
   caf::actor coordinator_;
   std::optional<multi_writer::replica_core> core_;
   request_queue requests_;

@@ -567,13 +567,13 @@ executed_batch replica_core::execute(request_slice& slice, const execute_options
   return result;
 }
 
-bool replica_core::run_periodic_task(const service::periodic_task& task) {
-  if (is_merging() || !replication().may_start_work()) return false;
-  const bool has_more = open_->executor.run_periodic_task(task, replication().horizons().all());
+periodic_task_result replica_core::run_periodic_task(const service::periodic_task& task) {
+  if (is_merging() || !replication().may_start_work()) return {};
+  auto outcome = open_->executor.run_periodic_task(task, replication().horizons().all());
 
   // A run that changed nothing must not wake an idle partition.
   if (open_->data->latest_index() > open_->data->log().changes().durable_index()) schedule_flush();
-  return has_more;
+  return outcome;
 }
 
 /// Group commit: one flush covers all requests that are now in the mailbox.

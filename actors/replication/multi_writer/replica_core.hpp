@@ -100,7 +100,7 @@ class replica_core {
   /// that are now in the actor's mailbox (group commit).
   executed_batch execute(request_slice& slice, const execute_options& options);
   /// See request_executor::run_periodic_task(). Skips the run while the work_gate is closed.
-  bool run_periodic_task(const service::periodic_task& task);
+  periodic_task_result run_periodic_task(const service::periodic_task& task);
   /// Leaves quiescence, because a client is active.
   void record_activity();
 

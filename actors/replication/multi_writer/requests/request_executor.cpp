@@ -405,35 +405,30 @@ std::optional<rejection> request_executor::check_log(const batch_context& batch,
   return view.counts_as_delete() ? batch.options.reject_deletes : batch.options.reject_writes;
 }
 
-bool request_executor::run_periodic_task(const service::periodic_task& task,
-                                         std::vector<crdt::peer_horizon> peers) {
+periodic_task_result request_executor::run_periodic_task(const service::periodic_task& task,
+                                                         std::vector<crdt::peer_horizon> peers) {
   advance_time();
   const auto agreed_ms = node_.majority_time_ms();
-  if (!agreed_ms) return false;
+  if (!agreed_ms) return {};
 
   tracking_view view{store_, std::min(now_ms_, *agreed_ms), group_};
   view.await_renewals(std::move(peers));
   const auto bytes_max = group_.limits.request_bytes;
   auto ran = understudy::execute(group_.service, task, view, node_, bytes_max);
-
-  if (const auto read = view.check_siblings_were_read(); !read && !ran.error)
-    ran.error = rejection{message::Reason::FAILED, read.error().text};
+  if (ran.error) return ran;
+  if (const auto read = view.check_siblings_were_read(); !read)
+    return {.error = rejection{message::Reason::FAILED, read.error().text}};
   // A `clear` adds the resets of all counters to the changes that the handler has made.
-  if (!ran.error && view.bytes() > bytes_max)
-    ran.error = rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)};
-  if (ran.error) {
-    if (ran.error->reason != message::Reason::INTERNAL_ERROR)  // execute() has logged that error.
-      node_.ports.log->write(severity::warning, "periodic_task_failed",
-                             {{"service", group_.name()}, {"reason", ran.error->text}});
-    return false;
-  }
+  if (view.bytes() > bytes_max)
+    return {.error =
+                rejection{message::Reason::FAILED, too_large_message(view.bytes(), bytes_max)}};
 
   // Under pressure, skip this run. The task comes again after its interval.
   if (check_room(node_, view, /*request_type=*/0, stores_partition(group_), {&node_.id, 1}))
-    return false;
-  if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes())) return false;
+    return {};
+  if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes())) return {};
   if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);
-  return ran.has_more;
+  return ran;
 }
 
 }  // namespace understudy::multi_writer

@@ -70,12 +70,11 @@ class request_executor {
   /// all replicas have these entries.
   executed_batch execute(request_slice& slice, const execute_options& options,
                          const crdt::version_vector& stable);
-  /// Runs one periodic task. Returns true if the task has more work to do immediately.
-  ///
-  /// Periodic tasks erase expired records, so a task sees only the time that the clocks of a
-  /// majority have reached. The task does not run while too few clocks are known. The task's
-  /// scans skip the expired records that one of `peers` may have renewed.
-  bool run_periodic_task(const service::periodic_task& task, std::vector<crdt::peer_horizon> peers);
+  /// Runs one periodic task. Such tasks erase expired records, so it sees only the time that the
+  /// clocks of a majority have reached, and does not run while too few clocks are known. Its scans
+  /// skip the expired records that one of `peers` may have renewed.
+  periodic_task_result run_periodic_task(const service::periodic_task& task,
+                                         std::vector<crdt::peer_horizon> peers);
   /// Returns the log index of the newest entry that only deletes records.
   log_index last_delete_index() const { return last_delete_index_; }
 

@@ -9,25 +9,10 @@ namespace {
 
 struct scheduled_task {
   request_queue& queue;
-  service::periodic_task definition;  ///< A copy, whose captures belong to this partition.
+  partition_task own;
   std::string group;
   std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run;
-  std::string last_error = {};  ///< The error text of the previous run, to avoid logging repeats.
 };
-
-/// Logs why a run has failed, unless the previous run failed in the same way.
-void report_task_outcome(node_actor& self, scheduled_task& scheduled,
-                         const periodic_task_result& outcome) {
-  // execute() has already logged an internal error.
-  const bool is_rejected =
-      outcome.error && outcome.error->reason != message::Reason::INTERNAL_ERROR;
-  auto reason = is_rejected ? outcome.error->text : std::string{};
-  if (!reason.empty() && reason != scheduled.last_error)
-    self.node().ports.log->write(severity::error, self.node().name + ": a periodic task of " +
-                                                      scheduled.group +
-                                                      " failed and changed nothing: " + reason);
-  scheduled.last_error = std::move(reason);
-}
 
 /// Waits for the task's delay, and then for its turn among the requests. Only the end of a run
 /// schedules the next one, so runs never pile up on a busy node.
@@ -35,23 +20,35 @@ void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& 
                        bool has_more) {
   // Work without a deadline is never refused.
   const auto run = [&self, scheduled](const rejection*) {
-    const auto outcome = scheduled->run(scheduled->definition);
+    const auto outcome = scheduled->run(scheduled->own.definition);
     if (!outcome) return;
-    report_task_outcome(self, *scheduled, *outcome);
+    scheduled->own.report(self.node(), scheduled->group, *outcome);
     schedule_next_run(self, scheduled, outcome->has_more);
   };
-  self.after(scheduled->definition.next_delay(has_more),
+  self.after(scheduled->own.definition.next_delay(has_more),
              [&self, &queue = scheduled->queue, run] { queue.submit(self, {run}); });
 }
 
 }  // namespace
+
+void partition_task::report(const node_context& node, const std::string& group,
+                            const periodic_task_result& outcome) {
+  // execute() has already logged an internal error.
+  const bool is_rejected =
+      outcome.error && outcome.error->reason != message::Reason::INTERNAL_ERROR;
+  auto reason = is_rejected ? outcome.error->text : std::string{};
+  if (!reason.empty() && reason != last_error)
+    node.ports.log->write(severity::error, node.name + ": a periodic task of " + group +
+                                               " failed and changed nothing: " + reason);
+  last_error = std::move(reason);
+}
 
 void start_periodic_tasks(
     node_actor& self, request_queue& queue, const service& svc, const std::string& group,
     std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run) {
   for (const auto& definition : svc.periodic_tasks())
     schedule_next_run(
-        self, std::make_shared<scheduled_task>(scheduled_task{queue, definition, group, run}),
+        self, std::make_shared<scheduled_task>(scheduled_task{queue, {definition}, group, run}),
         /*has_more=*/false);
 }
 

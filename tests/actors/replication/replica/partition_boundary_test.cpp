@@ -72,6 +72,21 @@ TEST_P(PartitionBoundary, NeitherARequestNorAPeriodicTaskWritesOutsideItsPartiti
   EXPECT_GT(cluster.world().timeline().count("periodic task of bank cannot read outside"), 0u);
 }
 
+TEST_P(PartitionBoundary, ATaskThatKeepsFailingIsLoggedOnce) {
+  const auto stubborn_bank = [] {
+    return careless_bank().every(100ms, [](records<Account>&) { throw rejected{"not today"}; });
+  };
+  simulated_cluster stubborn{{.seed = test_seed(), .replication = GetParam()}, stubborn_bank};
+  stubborn.advance(5s);
+  const auto count_reports = [&] {
+    return stubborn.world().timeline().count("failed and changed nothing: not today");
+  };
+  const auto reports = count_reports();
+  EXPECT_GT(reports, 0u);
+  stubborn.advance(5s);
+  EXPECT_EQ(count_reports(), reports);
+}
+
 TEST_P(PartitionBoundary, EachPartitionHasItsOwnCopyOfAPeriodicTask) {
   std::set<std::uint32_t> partitions;
   bool has_changed_partition = false;

@@ -11,6 +11,8 @@
 #include "actors/replication/leader_follower/role_supervisor.hpp"
 #include "actors/replication/leader_leader/leader.hpp"
 #include "actors/replication/leaderless/coordinator.hpp"
+#include "actors/replication/leaderless/quorum_levels.hpp"
+#include "actors/replication/multi_writer/routing/proxy.hpp"
 #include "actors/replication/replica/partition_files.hpp"
 #include "actors/replication/replica/requests/request_runner.hpp"
 #include "runtime/node/cluster/node_status.hpp"
@@ -161,17 +163,17 @@ caf::actor spawn_multi_writer(caf::actor_system& system, const node_ptr& node,
                               multi_writer::group made, const service_config& settings,
                               bool is_proxy) {
   const bool is_leaderless = settings.replication == replication_pattern::leaderless;
-  const leaderless::settings options{settings.reads, settings.client_coordinated};
-  if (!is_proxy && is_leaderless)
-    return leaderless::spawn_coordinator(system, node, std::move(made), options);
-  if (!is_proxy) return leader_leader::spawn_replica(system, node, std::move(made));
-
-  // A node without a replica forwards the requests.
-  const auto forwarding =
-      is_leaderless ? proxy_settings_of(options, settings.acknowledge)
-                    : multi_writer::proxy_settings{
-                          .writes = std::min(settings.acknowledge, acknowledgement::quorum)};
-  return multi_writer::spawn_proxy(system, node, std::move(made), forwarding);
+  made.client_coordinates = is_leaderless && settings.client_coordinated;
+  if (is_proxy && is_leaderless)
+    return multi_writer::spawn_proxy(system, node, std::move(made),
+                                     leaderless::read_level(settings.reads, settings.acknowledge),
+                                     settings.acknowledge);
+  if (is_proxy)
+    return multi_writer::spawn_proxy(system, node, std::move(made), acknowledgement::async,
+                                     std::min(settings.acknowledge, acknowledgement::quorum));
+  if (is_leaderless)
+    return leaderless::spawn_coordinator(system, node, std::move(made), settings.reads);
+  return leader_leader::spawn_replica(system, node, std::move(made));
 }
 
 }  // namespace

@@ -68,7 +68,7 @@ class leader final : public node_actor {
         multi_writer::replica_core::events{[this] { on_opened(); }, [this] { advance(); }});
     barrier_.emplace(*this, *core_, group_.limits.pending_request_bytes,
                      std::bind_front(&leader::execute, this));
-    router_.emplace(*this, group_, /*client_coordinates=*/false, [] {});
+    router_.emplace(*this, group_, [] {});
     update_routing();
 
     // Frames from clients and from the other leaders.

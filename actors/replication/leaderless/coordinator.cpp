@@ -50,10 +50,10 @@ constexpr duration round_linger_max = std::chrono::milliseconds{2};
 class coordinator final : public node_actor, public parent_actor {
  public:
   coordinator(caf::actor_config& config, node_ptr context, multi_writer::group replica_group,
-              settings options)
+              read_policy reads)
       : node_actor(config, std::move(context)),
         group_(std::move(replica_group)),
-        settings_(std::move(options)) {
+        service_reads_(std::move(reads)) {
     set_stop_handler([this] { stop(); });
     set_down_handler([this](const caf::down_msg& down) { quit(down.reason); });
   }
@@ -74,7 +74,7 @@ class coordinator final : public node_actor, public parent_actor {
     register_as(replica_key(group_.service.name(), group_.partition));
     watch_progress(*this, key(), "read quorums", [this] { return waiting_.progress(now()); });
     watch_progress(*this, key(), "replies", [this] { return write_quorum_.progress(now()); });
-    router_.emplace(*this, group_, settings_.client_coordinates, [this] { advance(); });
+    router_.emplace(*this, group_, [this] { advance(); });
     start_replica();
 
     // Frames from clients and from the routers of other nodes.
@@ -463,12 +463,12 @@ class coordinator final : public node_actor, public parent_actor {
     return synchronized_at ? std::optional{now() - *synchronized_at} : std::nullopt;
   }
   quorum_levels levels_for(message::SubmitBatch::Reader batch) const {
-    return levels_of(batch, group_, settings_.reads, staleness());
+    return levels_of(batch, group_, service_reads_, staleness());
   }
   quorum_levels service_levels() const { return levels_for({}); }
 
   multi_writer::group group_;
-  settings settings_;
+  read_policy service_reads_;
   caf::actor replica_;
   replica_state state_;  ///< The last report of `replica_`.
 
@@ -492,26 +492,11 @@ class coordinator final : public node_actor, public parent_actor {
 
 }  // namespace
 
-/// A proxy describes R by the same three levels as W: `async` is one replica, `quorum` a majority.
-multi_writer::proxy_settings proxy_settings_of(const settings& options,
-                                               acknowledgement acknowledge) {
-  using level = read_policy::kind;
-  const auto reads = options.reads.mode;
-  const bool reads_locally = reads == level::local ||
-                             (reads == level::configured && acknowledge == acknowledgement::async);
-  auto read_level = acknowledgement::quorum;
-  if (reads == level::all)
-    read_level = acknowledgement::all;
-  else if (reads_locally)
-    read_level = acknowledgement::async;
-  return {options.client_coordinates, read_level, acknowledge};
-}
-
 caf::actor spawn_coordinator(caf::actor_system& system, const node_ptr& node,
-                             multi_writer::group replica_group, settings options) {
+                             multi_writer::group replica_group, read_policy reads) {
   replica_group.serving_role = message::Role::REPLICA;
   replica_group.recovers_from_rollbacks = true;
-  return system.spawn<coordinator>(node, std::move(replica_group), std::move(options));
+  return system.spawn<coordinator>(node, std::move(replica_group), std::move(reads));
 }
 
 }  // namespace understudy::leaderless

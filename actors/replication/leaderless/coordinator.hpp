@@ -11,26 +11,15 @@
 /// R + W > N, a request sees every acknowledged write, and reads with R > 1 never go back.
 
 #include "actors/replication/multi_writer/group.hpp"
-#include "actors/replication/multi_writer/routing/proxy.hpp"
 #include "runtime/core/calls/read_policy.hpp"
 #include "runtime/node/node_actor.hpp"
 
 namespace understudy::leaderless {
 
-/// The settings that only leaderless services have.
-struct settings {
-  /// The default R. The level `configured` selects `local` if W is 1, and otherwise a quorum.
-  read_policy reads = {};
-  bool client_coordinates = false;  ///< True if clients count the acknowledgements of writes.
-};
-
-/// Returns the settings of the proxies of a service whose default W is `acknowledge`.
-multi_writer::proxy_settings proxy_settings_of(const settings& options,
-                                               acknowledgement acknowledge);
-
-/// Spawns the coordinator of one partition. The coordinator follows new assignments while it runs.
-/// The caller must stop the coordinator when an assignment no longer involves the node.
+/// Spawns the coordinator of one partition, whose default R is `reads`. The coordinator follows new
+/// assignments while it runs. The caller must stop it when an assignment no longer involves the
+/// node.
 caf::actor spawn_coordinator(caf::actor_system& system, const node_ptr& node,
-                             multi_writer::group replica_group, settings options);
+                             multi_writer::group replica_group, read_policy reads);
 
 }  // namespace understudy::leaderless

@@ -23,25 +23,24 @@ read_policy requested_reads(message::SubmitBatch::Reader batch, const read_polic
 
 }  // namespace
 
+acknowledgement read_level(const read_policy& policy, acknowledgement acknowledge,
+                           std::optional<duration> staleness) {
+  // One replica suffices on request, by default if writes are asynchronous too, and for a bounded
+  // read if the local replica is fresh enough.
+  const bool local = policy.mode == level::local ||
+                     (policy.mode == level::configured && acknowledge == acknowledgement::async) ||
+                     (policy.mode == level::bounded && staleness && *staleness <= policy.staleness);
+  if (local) return acknowledgement::async;
+  return policy.mode == level::all ? acknowledgement::all : acknowledgement::quorum;
+}
+
 quorum_levels levels_of(message::SubmitBatch::Reader batch,
                         const multi_writer::group& replica_group, const read_policy& service_reads,
                         std::optional<duration> staleness) {
-  const auto policy = requested_reads(batch, service_reads);
-
-  // One replica suffices on request, by default if writes are asynchronous too, and for a bounded
-  // read if the local replica is fresh enough.
-  const bool local =
-      policy.mode == level::local ||
-      (policy.mode == level::configured && replica_group.acknowledge == acknowledgement::async) ||
-      (policy.mode == level::bounded && staleness && *staleness <= policy.staleness);
-  auto reads = replica_group.majority();
-  if (local)
-    reads = 1;
-  else if (policy.mode == level::all)
-    reads = replica_group.replicas().size();
-
-  const auto write_level = acknowledgement_of(batch, replica_group.acknowledge);
-  return {.reads = reads, .writes = replica_group.required_acks(write_level)};
+  const auto acknowledge = replica_group.acknowledge;
+  const auto reads = read_level(requested_reads(batch, service_reads), acknowledge, staleness);
+  return {.reads = replica_group.required_acks(reads),
+          .writes = replica_group.required_acks(acknowledgement_of(batch, acknowledge))};
 }
 
 }  // namespace understudy::leaderless

@@ -15,6 +15,10 @@ struct quorum_levels {
   std::size_t writes = 1;  ///< W: the replicas that must store the request's write.
 };
 
+/// Returns R as one of the three levels of W, in a service whose default W is `acknowledge`.
+acknowledgement read_level(const read_policy& policy, acknowledgement acknowledge,
+                           std::optional<duration> staleness = {});
+
 /// Returns the levels for `batch`. `service_reads` is the service's default. `staleness` is the
 /// local replica's staleness, if known: a staleness bound gives R = 1 if the local replica is
 /// within the bound, and otherwise a majority. An empty `batch` gives the service's levels.

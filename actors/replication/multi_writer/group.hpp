@@ -47,9 +47,10 @@ struct group {
   pattern_labels words = {};
   message::Role serving_role = message::Role::LEADER;    ///< The role of a serving replica.
   acknowledgement acknowledge = acknowledgement::async;  ///< The default for requests.
-  crdt::merge_plans plans = {};  ///< The merge rules of the service's records.
-  bool existing = false;         ///< If true, the partition never starts without data.
-  std::string directory;         ///< The directory of the log, on the node's disk.
+  bool client_coordinates = false;  ///< True if clients count the acknowledgements of writes.
+  crdt::merge_plans plans = {};     ///< The merge rules of the service's records.
+  bool existing = false;            ///< If true, the partition never starts without data.
+  std::string directory;            ///< The directory of the log, on the node's disk.
   commit_hook on_commit = {};
   std::shared_ptr<transfer_budget> move_budget = {};  ///< Null if moves have no limit.
   /// True if a replica that has lost entries catches up before it counts again. Otherwise its peers

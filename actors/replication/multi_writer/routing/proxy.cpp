@@ -19,10 +19,11 @@ namespace {
 class proxy_actor final : public node_actor {
  public:
   proxy_actor(caf::actor_config& config, node_ptr context, group replica_group,
-              proxy_settings settings)
+              acknowledgement reads, acknowledgement writes)
       : node_actor(config, std::move(context)),
         group_(std::move(replica_group)),
-        settings_(settings) {}
+        reads_(reads),
+        writes_(writes) {}
 
   const char* name() const override { return "multi-writer proxy"; }
 
@@ -35,7 +36,7 @@ class proxy_actor final : public node_actor {
   caf::behavior make_behavior() override {
     using from_type = const understudy::sender&;
     register_as(replica_key(group_.service.name(), group_.partition));
-    router_.emplace(*this, group_, settings_.client_coordinates, [] {});
+    router_.emplace(*this, group_, [] {});
 
     // Frames from clients. There is no local replica, so the router forwards all requests.
     dispatch_table table{router_->handlers()};
@@ -69,8 +70,8 @@ class proxy_actor final : public node_actor {
   /// Reports whether the node's requests can succeed, as far as the router knows the replicas.
   void send_status(const understudy::sender& to) {
     // A request with the default levels needs the larger of the two quorums.
-    const auto reads = group_.required_acks(settings_.reads);
-    const auto writes = group_.required_acks(settings_.writes);
+    const auto reads = group_.required_acks(reads_);
+    const auto writes = group_.required_acks(writes_);
     const auto needed = std::max(reads, writes);
     const auto running = router_->running_count();
 
@@ -102,15 +103,16 @@ class proxy_actor final : public node_actor {
   }
 
   group group_;
-  proxy_settings settings_;
+  acknowledgement reads_;
+  acknowledgement writes_;
   std::optional<request_router> router_;
 };
 
 }  // namespace
 
 caf::actor spawn_proxy(caf::actor_system& system, const node_ptr& node, group replica_group,
-                       proxy_settings settings) {
-  return system.spawn<proxy_actor>(node, std::move(replica_group), settings);
+                       acknowledgement reads, acknowledgement writes) {
+  return system.spawn<proxy_actor>(node, std::move(replica_group), reads, writes);
 }
 
 }  // namespace understudy::multi_writer

@@ -9,16 +9,9 @@
 
 namespace understudy::multi_writer {
 
-/// How the clients of a partition use the replicas.
-struct proxy_settings {
-  bool client_coordinates = false;  ///< True if clients count the acknowledgements of writes.
-  /// The sizes of the read and the write quorum with the service's default levels.
-  acknowledgement reads = acknowledgement::async;
-  acknowledgement writes = acknowledgement::async;
-};
-
-/// Spawns the proxy of one partition.
+/// Spawns the proxy of one partition. The levels `reads` and `writes` give the sizes of the read
+/// and the write quorum of a request with the service's defaults.
 caf::actor spawn_proxy(caf::actor_system& system, const node_ptr& node, group replica_group,
-                       proxy_settings settings);
+                       acknowledgement reads, acknowledgement writes);
 
 }  // namespace understudy::multi_writer

@@ -28,11 +28,8 @@ rejection rerouted_rejection() {
 }
 
 request_router::request_router(node_actor& self, const group& replica_group,
-                               bool client_coordinates, std::function<void()> on_change)
-    : self_(self),
-      group_(replica_group),
-      client_coordinates_(client_coordinates),
-      on_change_(std::move(on_change)) {
+                               std::function<void()> on_change)
+    : self_(self), group_(replica_group), on_change_(std::move(on_change)) {
   post(self.node().registry->find(monitor_key()), watch_nodes{self.handle(), /*early=*/true});
   update();
 }
@@ -95,7 +92,7 @@ void request_router::update() {
       notice_, {.leader = tracker_.first_replica(),
                 .graceful = !tracker_.has_crashed(executor()),
                 .routing = replica_routing{tracker_.executor(), tracker_.running_replicas(),
-                                           client_coordinates_}});
+                                           group_.client_coordinates}});
   auto& routing = *notice_.routing;
 
   // An exclusive local replica overrides the selection, even while it cannot serve.

@@ -36,9 +36,8 @@ class request_router {
   };
 
   /// Subscribes `self`, which must be registered, to the heartbeat monitor. `on_change` is called
-  /// after news of other nodes. `client_coordinates` is true if clients count write quorums.
-  request_router(node_actor& self, const group& replica_group, bool client_coordinates,
-                 std::function<void()> on_change);
+  /// after news of other nodes.
+  request_router(node_actor& self, const group& replica_group, std::function<void()> on_change);
 
   /// Returns the handlers that the owning actor must add to its dispatch table.
   std::vector<typed_handler> handlers();
@@ -81,7 +80,6 @@ class request_router {
 
   node_actor& self_;
   const group& group_;
-  bool client_coordinates_;
   std::function<void()> on_change_;
   replica_tracker tracker_{self_, group_.assignment};
   leader_watchers watchers_{self_};

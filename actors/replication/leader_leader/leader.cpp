@@ -11,7 +11,6 @@
 #include "actors/replication/leader_leader/leader.hpp"
 
 #include "actors/replication/leader_leader/session_barrier.hpp"
-#include "actors/replication/multi_writer/reporting.hpp"
 #include "actors/replication/multi_writer/requests/write_quorum.hpp"
 #include "actors/replication/multi_writer/routing/request_router.hpp"
 #include "actors/replication/replica/requests/client_messages.hpp"
@@ -78,7 +77,6 @@ class leader final : public node_actor {
     table.add(on<message::StatusRequest>(
         [this](auto, const understudy::sender& from) { send_status(from); }));
     for (auto& each : core_->peer_handlers()) table.add(std::move(each));
-    table.add(multi_writer::transfer_rejection_handler(*this, group_));
 
     // Messages from the other actors of this node.
     return serve(std::move(table),

@@ -79,7 +79,6 @@ class coordinator final : public node_actor, public parent_actor {
 
     // Frames from clients and from the routers of other nodes.
     dispatch_table table{router_->handlers()};
-    table.add(multi_writer::transfer_rejection_handler(*this, group_));
     table.add(on_frame<message::SubmitBatch>(std::bind_front(&coordinator::route, this)));
     table.add(on_frame<message::OpenSession>([this](const frame& request, from_type from) {
       if (router_->route_session(request, from)) post(replica_, request);

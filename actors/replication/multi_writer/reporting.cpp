@@ -10,8 +10,6 @@
 #include <chrono>
 #include <string_view>
 
-#include "messages/leader_follower.capnp.h"
-
 namespace understudy::multi_writer {
 
 namespace {
@@ -178,14 +176,6 @@ void count_conflict(const node_context& node, const group& replica_group,
                         {{"service", replica_group.name()},
                          {"kind", kind},
                          {"key", replica_group.service.kinds().display_key(detected.key)}});
-}
-
-typed_handler transfer_rejection_handler(node_actor& self, const group& replica_group) {
-  const auto text = replica_group.name() + " " + std::string{replica_group.words.lead_unsupported};
-  return on<message::TransferRequest>([&self, text](auto, const sender& from) {
-    (void)self.send_frame<message::TransferReply>(from.reply_address(), {},
-                                                  [&](auto reply) { reply.setReason(text); });
-  });
 }
 
 }  // namespace understudy::multi_writer

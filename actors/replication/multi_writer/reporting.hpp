@@ -35,7 +35,4 @@ void clear_peer_metrics(const node_context& node, const group& replica_group, no
 void count_conflict(const node_context& node, const group& replica_group,
                     const crdt::conflict& detected);
 
-/// Returns the handler that rejects a leadership transfer with an explanation.
-typed_handler transfer_rejection_handler(node_actor& self, const group& replica_group);
-
 }  // namespace understudy::multi_writer

@@ -40,7 +40,6 @@ class proxy_actor final : public node_actor {
 
     // Frames from clients. There is no local replica, so the router forwards all requests.
     dispatch_table table{router_->handlers()};
-    table.add(transfer_rejection_handler(*this, group_));
     table.add(on_frame<message::SubmitBatch>([this](const frame& request, from_type from) {
       opened_frame opened{request};
       (void)router_->route(request, opened.body<message::SubmitBatch>(), from,

@@ -12,6 +12,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "messages/leader_follower.capnp.h"
+
 namespace understudy::multi_writer {
 
 namespace {
@@ -42,6 +44,11 @@ std::vector<typed_handler> request_router::handlers() {
         tracker_.on_availability(report, from);
         update();
         on_change_();
+      }),
+      on<message::TransferRequest>([this](auto, const sender& from) {
+        const auto text = group_.name() + " " + std::string{group_.words.lead_unsupported};
+        (void)self_.send_frame<message::TransferReply>(from.reply_address(), {},
+                                                       [&](auto reply) { reply.setReason(text); });
       })};
 }
 

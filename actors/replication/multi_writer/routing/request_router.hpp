@@ -7,6 +7,7 @@
 /// that it names, also when retried and during a move, so a write is executed at most once.
 ///
 /// Receives WatchLeader from clients, and WatchReplica and ReplicaAvailability from other nodes.
+/// Rejects a TransferRequest, because there is no leadership to move.
 
 #include "actors/replication/multi_writer/group.hpp"
 #include "actors/replication/multi_writer/routing/replica_tracker.hpp"

@@ -149,7 +149,7 @@ multi_writer::group make_multi_writer_group(const node_context& node, const clus
   return {.service = definition,
           .partition = partition,
           .limits = partition_limits(limits_of(*environment.config, settings), partition.count),
-          .assignment = multi_writer::assignment_in(view, definition.name(), partition),
+          .assignment = view.assignment_of(definition.name(), partition.index),
           .words = traits.labels,
           .acknowledge = settings.acknowledge,
           .plans = merge_plans_of(definition, settings.conflicts, name_merges(node, definition)),

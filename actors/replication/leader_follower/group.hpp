@@ -74,8 +74,7 @@ struct group {
   }
   /// Returns the partition's assignment, or an assignment to all nodes if the view has none.
   assignment assignment_or_all_nodes() const {
-    if (const auto found = current_assignment()) return *found;
-    return {.replicas = views->current()->replicas_of(service.name(), partition.index)};
+    return views->current()->assignment_of(service.name(), partition.index);
   }
   /// Returns the election priorities, which do not apply to the metadata group.
   priority_map priorities() const {

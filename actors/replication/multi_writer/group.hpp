@@ -30,14 +30,6 @@ inline std::size_t required_acks(acknowledgement level, std::size_t replicas) {
   return replicas;
 }
 
-/// Returns the assignment of a partition. A service without a placement runs on all nodes.
-inline assignment assignment_in(const cluster_view& view, std::string_view service,
-                                const partition_id& partition) {
-  const auto* found = view.find_assignment(service, partition.index);
-  return found != nullptr ? *found
-                          : assignment{.replicas = view.replicas_of(service, partition.index)};
-}
-
 struct group {
   understudy::service service;
   partition_id partition = {};
@@ -67,7 +59,7 @@ struct group {
   }
   /// Returns the partition's assignment in `view`.
   understudy::assignment assignment_in(const cluster_view& view) const {
-    return multi_writer::assignment_in(view, service.name(), partition);
+    return view.assignment_of(service.name(), partition.index);
   }
   std::string name() const { return group_name(service.name(), partition); }
   /// Returns the labels of the partition's metrics, plus `extra`.

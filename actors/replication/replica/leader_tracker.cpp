@@ -102,9 +102,7 @@ bool leader_tracker::send_to_next_replica(const frame& request) {
 }
 
 std::vector<node_id> leader_tracker::assigned_nodes() const {
-  const auto view = self_.node().view();
-  const auto* assigned = view->find_assignment(service_, partition_);
-  auto nodes = assigned ? assigned->involved_nodes() : view->replicas_of(service_, partition_);
+  auto nodes = self_.node().view()->assignment_of(service_, partition_).involved_nodes();
   std::erase(nodes, self_.node().id);
   return nodes;
 }

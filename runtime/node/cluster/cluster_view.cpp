@@ -49,6 +49,11 @@ std::vector<node_id> cluster_view::replicas_of(std::string_view group,
   return all;
 }
 
+assignment cluster_view::assignment_of(std::string_view group, std::uint32_t partition) const {
+  const auto* found = find_assignment(group, partition);
+  return found != nullptr ? *found : assignment{.replicas = replicas_of(group, partition)};
+}
+
 bool cluster_view::is_missing_somewhere(std::string_view group) const {
   return std::ranges::any_of(nodes, [group](const peer& node) {
     return node.membership == node_membership::active &&

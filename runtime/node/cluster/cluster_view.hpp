@@ -273,6 +273,8 @@ struct cluster_view {
   const assignment* find_assignment(std::string_view group, std::uint32_t partition) const;
   /// Returns the replicas of a partition. Returns all nodes if `group` has no placement.
   std::vector<node_id> replicas_of(std::string_view group, std::uint32_t partition) const;
+  /// Returns a copy of a partition's assignment, or one to all nodes if `group` has no placement.
+  assignment assignment_of(std::string_view group, std::uint32_t partition) const;
   /// Returns true if an active node does not run `group`, as during an upgrade that adds or removes
   /// the group.
   bool is_missing_somewhere(std::string_view group) const;

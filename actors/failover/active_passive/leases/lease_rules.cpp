@@ -6,8 +6,7 @@ namespace understudy::active_passive::rules {
 
 assignment granters_of(const cluster_view& view, std::string_view group) {
   if (view.is_provisional) return {.version = 0};
-  if (const auto* found = view.find_assignment(group, 0)) return *found;
-  return {.replicas = view.replicas_of(group, 0)};
+  return view.assignment_of(group, 0);
 }
 
 grant_decision lease_ledger::evaluate(const lease_grant& requested, time_point now,

@@ -36,9 +36,20 @@ bool predates_directory(const node_context& node, const std::string& name) {
          std::ranges::count(node.identity->origin().found_groups, name) > 0;
 }
 
-std::uint64_t snapshot_phase_of(const node_context& node, const service& definition,
-                                const partition_id& partition) {
-  return actor_key_of(node.name + "/" + group_name(definition.name(), partition)).value;
+/// Returns the limits of a whole service for its replica of `partition` on the running `node`,
+/// whose current settings and memory they follow.
+replica_limits limits_on(const node_context& node, const replica_environment& environment,
+                         const service& definition, const service_config& settings,
+                         const partition_id& partition) {
+  auto limits = limits_of(*environment.config, settings);
+  if (node.access.settings) limits.snapshot_rate = node.access.settings->snapshot_rate();
+  limits.uncommitted_bytes = node.memory->buffer_bytes(limits.uncommitted_bytes);
+  limits.pending_request_bytes = node.memory->buffer_bytes(limits.pending_request_bytes);
+  limits.request_bytes = request_bytes_max(node, limits.frame_bytes);
+  limits.log.redo = environment.redo;
+  limits.snapshot_phase =
+      actor_key_of(node.name + "/" + group_name(definition.name(), partition)).value;
+  return limits;
 }
 
 /// Makes each merge function of `definition` run under a name of its own, with the record's key and
@@ -68,7 +79,7 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
       .service = definition,
       .partition = partition,
       .monitor = node.registry->find(monitor_key()),
-      .limits = limits_of(*environment.config, settings),
+      .limits = limits_on(node, environment, definition, settings, partition),
       .acknowledge = {settings.acknowledge, settings.in_sync_lag, settings.read_lease,
                       settings.clock_drift_ppm},
       .engine = settings.state == state_kind::rocksdb ? environment.rocks : memory_engine(),
@@ -77,16 +88,9 @@ raft::group make_raft_group(const node_context& node, const replica_environment&
       .on_commit = environment.on_commit,
       .move_budget = environment.move_budget};
 
-  // Some limits depend on the running node: on its current settings, and on its memory.
-  if (node.access.settings) made.limits.snapshot_rate = node.access.settings->snapshot_rate();
-  made.limits.uncommitted_bytes = node.memory->buffer_bytes(made.limits.uncommitted_bytes);
-  made.limits.request_bytes = request_bytes_max(node, made.limits.frame_bytes);
-
   // A simulation may shrink the limits of the services.
   if (environment.adjust_limits && definition.name() != metadata_group_name)
     environment.adjust_limits(made.limits);
-  made.limits.log.redo = environment.redo;
-  made.limits.snapshot_phase = snapshot_phase_of(node, definition, partition);
   return made;
 }
 
@@ -139,29 +143,31 @@ caf::actor spawn_metadata_replica(caf::actor_system& system, const node_context&
   return raft::spawn_replica(system, metadata_context(node), std::move(made));
 }
 
-/// Like make_raft_group(), without the parts that depend on the running node.
-multi_writer::group make_multi_writer_group(const node_context& node, const cluster_view& view,
-                                            const replica_environment& environment,
-                                            const service& definition,
-                                            const service_config& settings,
-                                            const partition_id& partition) {
-  const auto& traits = traits_of(settings.replication);
-  return {.service = definition,
-          .partition = partition,
-          .limits = partition_limits(limits_of(*environment.config, settings), partition.count),
-          .assignment = view.assignment_of(definition.name(), partition.index),
-          .words = traits.labels,
-          .acknowledge = settings.acknowledge,
-          .plans = merge_plans_of(definition, settings.conflicts, name_merges(node, definition)),
-          .directory = log_directory_of(traits.directory(definition.name()), partition),
-          .on_commit = environment.on_commit,
-          .move_budget = environment.move_budget};
-}
-
-/// Spawns the actor of a leader-leader or leaderless partition.
+/// Spawns the actor of a leader-leader or leaderless partition. See spawn_partition() for `since`.
 caf::actor spawn_multi_writer(caf::actor_system& system, const node_ptr& node,
-                              multi_writer::group made, const service_config& settings,
-                              bool is_proxy) {
+                              const replica_environment& environment, const service& definition,
+                              const service_config& settings, const partition_id& partition,
+                              std::uint64_t since) {
+  const auto& traits = traits_of(settings.replication);
+  const auto limits = limits_on(*node, environment, definition, settings, partition);
+  multi_writer::group made{
+      .service = definition,
+      .partition = partition,
+      .limits = partition_limits(limits, partition.count),
+      .assignment = node->view()->assignment_of(definition.name(), partition.index),
+      .words = traits.labels,
+      .acknowledge = settings.acknowledge,
+      .plans = merge_plans_of(definition, settings.conflicts, name_merges(*node, definition)),
+      .directory = log_directory_of(traits.directory(definition.name()), partition),
+      .on_commit = environment.on_commit,
+      .move_budget = environment.move_budget};
+
+  // The other replicas may have data that an empty replica lacks if the group is older than this
+  // directory, if a move has added this replica, or if the group has completed a move before.
+  made.existing =
+      predates_directory(*node, definition.name()) || since > 1 || made.assignment.is_bootstrapped;
+
+  const bool is_proxy = since == 0;
   const bool is_leaderless = settings.replication == replication_pattern::leaderless;
   made.client_coordinates = is_leaderless && settings.client_coordinated;
   if (is_proxy && is_leaderless)
@@ -194,40 +200,13 @@ caf::actor spawn_partition(caf::actor_system& system, const node_ptr& node,
                            const replica_environment& environment, const service& definition,
                            const partition_id& partition, std::uint64_t since) {
   const auto settings = settings_of(*environment.config, definition.name());
-  const auto view = node->view();
-  const auto* assigned = view->find_assignment(definition.name(), partition.index);
+  if (settings.replication != replication_pattern::leader_follower)
+    return spawn_multi_writer(system, node, environment, definition, settings, partition, since);
 
-  const auto multi_writer_group = [&] {
-    auto made = make_multi_writer_group(*node, *view, environment, definition, settings, partition);
-
-    // The other replicas may have data that an empty replica lacks if the group is older than this
-    // directory, if a move has added this replica, or if the group has completed a move before.
-    made.existing = predates_directory(*node, definition.name()) || since > 1 ||
-                    (assigned && assigned->is_bootstrapped);
-
-    // Some limits depend on the running node, as in make_raft_group().
-    if (node->access.settings) made.limits.snapshot_rate = node->access.settings->snapshot_rate();
-    made.limits.log.redo = environment.redo;
-    made.limits.snapshot_phase = snapshot_phase_of(*node, definition, partition);
-    made.limits.pending_request_bytes =
-        node->memory->buffer_bytes(made.limits.pending_request_bytes);
-    made.limits.request_bytes = request_bytes_max(*node, made.limits.frame_bytes);
-    return made;
-  };
-
-  switch (settings.replication) {
-    case replication_pattern::leader_follower: {
-      auto made = make_raft_group(*node, environment, definition, settings, partition);
-      if (definition.name() == metadata_group_name)
-        return spawn_metadata_replica(system, *node, std::move(made));
-      return raft::spawn_replica(system, node, std::move(made));
-    }
-    case replication_pattern::leader_leader:
-    case replication_pattern::leaderless:
-      return spawn_multi_writer(system, node, multi_writer_group(), settings,
-                                /*is_proxy=*/since == 0);
-  }
-  return {};
+  auto made = make_raft_group(*node, environment, definition, settings, partition);
+  if (definition.name() == metadata_group_name)
+    return spawn_metadata_replica(system, *node, std::move(made));
+  return raft::spawn_replica(system, node, std::move(made));
 }
 
 std::function<status()> make_loss_journal_work(const node_context& node,

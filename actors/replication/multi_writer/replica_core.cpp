@@ -7,6 +7,7 @@
 #include "actors/replication/multi_writer/reporting.hpp"
 #include "actors/replication/replica/leader_tracker.hpp"
 #include "actors/replication/replica/replica_position.hpp"
+#include "actors/replication/replica/requests/client_messages.hpp"
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
 #include "runtime/service/import_records.hpp"
 #include "runtime/storage/quarantine.hpp"
@@ -538,14 +539,10 @@ void replica_core::record_activity() {
 
 void replica_core::open_session(message::OpenSession::Reader request, const sender& from) {
   const auto& node = self_.node();
-  const auto fill = [&](message::SessionOpened::Builder opened) {
-    opened.setNonce(request.getNonce());
-    opened.setSession(node.ports.random->next() | 1);  // Never 0.
-    opened.setHlcTimestamp(open_->data->clock().last().value + 1);
-  };
+  const session_id session{node.ports.random->next() | 1};  // Never 0.
   const understudy::address source{node.id, replica_key(group_.service.name(), group_.partition)};
-  const envelope head{.from = source, .to = from.actor, .epoch = {}};
-  (void)node.send(from.node, make_frame<message::SessionOpened>(head, fill, /*words_hint=*/8));
+  (void)node.send(from.node, make_session_opened(source, from, {}, request.getNonce(), session,
+                                                 open_->data->clock().last().value + 1));
 }
 
 executed_batch replica_core::execute(request_slice& slice, const execute_options& options) {

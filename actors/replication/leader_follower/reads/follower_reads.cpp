@@ -121,8 +121,14 @@ bool is_ready(role_base* self, const pending_reads::pending_read& read) {
   return raft::can_serve_read(read.policy, read.arrived_at, applied, as_of);
 }
 
-void send_frames(role_base* self, const sender& to, const std::vector<frame>& frames) {
-  for (const auto& msg : frames) (void)self->node().send(to.node, msg);
+/// Rejects every request in `batch`, which guarantees that none was executed.
+void reject_reads(role_base* self, const frame& batch, const sender& from, rejection cause) {
+  opened_frame opened{batch};
+  const auto submitted = opened.body<message::SubmitBatch>();
+  (void)self->node().send(
+      from.node, encode_refusals({self->node().id, self->group().replica}, from, self->epoch(),
+                                 {submitted.getSession()}, submitted.getRequests(),
+                                 refusal_reply({}, std::move(cause))));
 }
 
 /// Returns the group time at which to execute the read. A follower's group clock may be ahead
@@ -139,8 +145,8 @@ void serve_read(role_base* self, const pending_reads::pending_read& read, reques
   if (self->is_ending() || !is_ready(self, read)) return;
   const auto as_of = self->store().staleness.as_of();
   const auto age = as_of ? std::optional{read.arrived_at - *as_of} : std::nullopt;
-  send_frames(self, read.from,
-              follower_reads::execute_reads(self, slice, age, read_time_ms(self, read)));
+  for (const auto& each : follower_reads::execute_reads(self, slice, age, read_time_ms(self, read)))
+    (void)self->node().send(read.from.node, each);
 }
 
 /// Returns the error text that explains which condition an expired read was waiting for.
@@ -158,8 +164,8 @@ std::string timeout_reason(role_base* self, const pending_reads::pending_read& r
 void expire(role_base* self, pending_reads& reads) {
   const auto reject_if_expired = [&](const pending_reads::pending_read& read) {
     if (self->now() < read.deadline) return false;
-    follower_reads::reject(self, read.batch, read.from, message::Reason::NO_LEADER,
-                           timeout_reason(self, read));
+    reject_reads(self, read.batch, read.from,
+                 {message::Reason::NO_LEADER, timeout_reason(self, read)});
     return true;
   };
   std::erase_if(reads.batches, reject_if_expired);
@@ -256,19 +262,6 @@ void pending_reads::drain(std::vector<frame>& out) {
 
 namespace follower_reads {
 
-void reject(role_base* self, const frame& batch, const sender& from, message::Reason reason,
-            const std::string& text) {
-  opened_frame opened{batch};
-  const auto submitted = opened.body<message::SubmitBatch>();
-  std::vector<request_reply> replies;
-  for (auto request : submitted.getRequests())
-    replies.push_back(refusal_reply({request.getSequence()}, {reason, text}));
-  send_frames(self, from,
-              encode_replies({self->node().id, self->group().replica}, from, self->epoch(),
-                             {{submitted.getSession()}, {}, {}}, std::move(replies),
-                             self->group().limits.entry_bytes));
-}
-
 bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const sender& from) {
   opened_frame opened{f};
   auto batch = opened.body<message::SubmitBatch>();
@@ -282,8 +275,9 @@ bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const se
   pending_reads::pending_read read{f, from, policy_of(batch), now,
                                    now + std::chrono::milliseconds{batch.getTimeoutMillis()}};
   if (reads.batches.size() >= batches_max) {
-    reject(self, f, from, message::Reason::OVERLOADED,
-           "too many reads are waiting for this replica to catch up, try again");
+    reject_reads(self, f, from,
+                 {message::Reason::OVERLOADED,
+                  "too many reads are waiting for this replica to catch up, try again"});
     return true;
   }
 

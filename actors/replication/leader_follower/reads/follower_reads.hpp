@@ -69,10 +69,6 @@ namespace follower_reads {
 /// Returns false, without handling the batch, if the batch is from another node or requires the
 /// leader.
 bool try_enqueue(role_base* self, pending_reads& reads, const frame& batch, const sender& from);
-/// Rejects every request in `batch` with the given reason, which guarantees that no request was
-/// executed.
-void reject(role_base* self, const frame& batch, const sender& from, message::Reason reason,
-            const std::string& text);
 /// Serves the queued read batches for which this replica's state is now recent enough. Call after
 /// entries were applied or the leader changed.
 void serve_ready(role_base* self, pending_reads& reads);

@@ -76,24 +76,16 @@ void write_quorum::report_unknown(const executed_batch& batch,
                                   const replication_progress& progress) const {
   const auto outcome =
       batch.written.none() ? message::Outcome::REJECTED : message::Outcome::UNKNOWN;
-  const auto text = describe_shortfall(batch, progress);
+  request_reply failed{
+      {}, outcome, message::Reason::TIMED_OUT, describe_shortfall(batch, progress), {}};
+  failed.is_final = batch.written.none();
 
   // Replace each held reply by one that has the same sequence number, but no result.
   for (const auto& each : batch.replies) {
     opened_frame opened{each};
     const auto held = opened.body<message::ReplyBatch>();
-    std::vector<request_reply> replies;
-    for (const auto reply : held.getReplies())
-      replies.push_back({.sequence = {reply.getSequence()},
-                         .outcome = outcome,
-                         .reason = message::Reason::TIMED_OUT,
-                         .text = text,
-                         .body = {},
-                         .is_final = batch.written.none()});
-    for (const auto& reply :
-         encode_replies(each.head().from, {batch.client, each.head().to, {}}, {},
-                        {{held.getSession()}, {}, {}}, std::move(replies), each.size()))
-      send_(batch.client, reply);
+    send_(batch.client, encode_refusals(each.head().from, {batch.client, each.head().to, {}}, {},
+                                        {held.getSession()}, held.getReplies(), failed));
   }
 }
 

@@ -187,17 +187,10 @@ void request_router::forward(node_id to, const frame& request, const sender& fro
 /// have executed the batch, but its table of executed requests is gone, so the outcome is unknown.
 void request_router::reply_restarted(message::SubmitBatch::Reader batch, const sender& from) {
   const auto& node = self_.node();
-  std::vector<request_reply> replies;
-  for (const auto each : batch.getRequests())
-    replies.push_back({.sequence = {each.getSequence()},
-                       .outcome = message::Outcome::UNKNOWN,
-                       .reason = message::Reason::UNREACHABLE,
-                       .text = replica_lost_text,
-                       .body = {}});
-  for (const auto& each :
-       encode_replies({node.id, self_.key()}, from, {}, {{batch.getSession()}, {}, {}},
-                      std::move(replies), group_.limits.frame_bytes / 4))
-    (void)node.send(from.node, each);
+  const request_reply unknown{
+      {}, message::Outcome::UNKNOWN, message::Reason::UNREACHABLE, replica_lost_text, {}};
+  (void)node.send(from.node, encode_refusals({node.id, self_.key()}, from, {}, {batch.getSession()},
+                                             batch.getRequests(), unknown));
 
   // The client's routing is outdated, so send the current one to the client and to its node.
   watchers_.add(from, notice_);

@@ -23,12 +23,13 @@ void write_routing(message::LeaderChanged::Routing::Builder to, const replica_ro
 }  // namespace
 
 frame make_session_opened(const address& replica, const sender& client, understudy::epoch epoch,
-                          std::uint64_t nonce, session_id session) {
+                          std::uint64_t nonce, session_id session, std::uint64_t hlc_timestamp) {
   return make_frame<message::SessionOpened>(
       {0, replica, client.actor, epoch},
       [&](message::SessionOpened::Builder opened) {
         opened.setNonce(nonce);
         opened.setSession(session.value);
+        opened.setHlcTimestamp(hlc_timestamp);
       },
       8);
 }

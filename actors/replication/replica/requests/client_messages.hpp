@@ -20,7 +20,7 @@ class node_actor;
 
 /// Returns a SessionOpened frame from `replica` to `client`.
 frame make_session_opened(const address& replica, const sender& client, understudy::epoch epoch,
-                          std::uint64_t nonce, session_id session);
+                          std::uint64_t nonce, session_id session, std::uint64_t hlc_timestamp = 0);
 
 /// Returns the acknowledgement mode that `batch` requests, or `default_mode` if the batch requests
 /// none.

@@ -76,4 +76,14 @@ std::vector<frame> encode_replies(const address& replica, const sender& to, unde
                                   const reply_batch_header& header,
                                   std::vector<request_reply> replies, std::size_t bytes_max);
 
+/// Encodes one frame that answers each of `requests` like `reply`, whose outcome is not `done`.
+/// `requests` is a list of message::Request or message::Reply.
+template <class List>
+frame encode_refusals(const address& replica, const sender& to, understudy::epoch epoch,
+                      session_id session, List requests, const request_reply& reply) {
+  std::vector<request_reply> replies(requests.size(), reply);
+  for (unsigned i = 0; i < requests.size(); ++i) replies[i].sequence = {requests[i].getSequence()};
+  return encode_replies(replica, to, epoch, {session, {}, {}}, std::move(replies), SIZE_MAX)[0];
+}
+
 }  // namespace understudy

@@ -478,8 +478,7 @@ void role_base::fill_status(message::ServiceStatus::Builder status, const replic
   write_condition(status, condition_of(facts, grace));
   fill_settings(status, group_->service.name(), group_->partition, group_->acknowledge.mode,
                 group_->limits.log.sync_interval);
-  fill_disk_status(status, log(), store_->losses.get());
-  fill_key_usage(status, store_->sessions.keys(), group_time_ms());
+  fill_storage(status, log(), store_->losses.get(), store_->sessions.keys(), group_time_ms());
 
   // The replica's place in the group.
   status.setRole(status_role(facts));

@@ -6,7 +6,6 @@
 #include "actors/replication/leaderless/replica.hpp"
 
 #include "actors/replication/multi_writer/replica_core.hpp"
-#include "actors/replication/multi_writer/reporting.hpp"
 #include "actors/replication/multi_writer/routing/request_router.hpp"
 #include "actors/replication/replica/scheduling/periodic_tasks.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
@@ -240,7 +239,7 @@ class replica final : public node_actor {
   std::string describe_wait(const multi_writer::peer_table::summary& peers) const {
     if (peers.uncontacted.empty() || peers.initialized == 0) return core_->bootstrap_reason(peers);
     return waiting_for_nodes_text(
-        multi_writer::names_of(node(), peers.uncontacted),
+        names_of(node(), peers.uncontacted),
         "the directory of " + node().name +
             " is new, a copy or damaged, and the missing nodes may have writes "
             "that the other replicas lack");

@@ -91,12 +91,6 @@ std::uint64_t entry_count(const crdt::version_vector& applied) {
   return count_missing({}, applied);
 }
 
-std::vector<std::string> names_of(const node_context& node, const std::vector<node_id>& nodes) {
-  std::vector<std::string> names;
-  for (const auto each : nodes) names.push_back(node.name_of(each));
-  return names;
-}
-
 std::string quorum_unavailable_text(std::size_t needed, std::size_t replicas,
                                     std::size_t reachable) {
   return std::to_string(needed) + " of " + std::to_string(replicas) + " replicas needed, " +
@@ -119,8 +113,8 @@ void fill_settings(message::ServiceStatus::Builder status, const node_context& n
 
 void fill_state(message::ServiceStatus::Builder status, const node_context& node,
                 store& local_store, const peer_table& peers) {
-  fill_disk_status(status, local_store.log().changes(), &local_store.losses());
-  fill_key_usage(status, local_store.requests().keys(), node.cluster_time_ms());
+  fill_storage(status, local_store.log().changes(), &local_store.losses(),
+               local_store.requests().keys(), node.cluster_time_ms());
 
   // The log has no total order, so counts of entries stand in for the indexes.
   const auto& applied = local_store.records().applied();

@@ -6,7 +6,6 @@
 
 #include <cstddef>
 #include <string>
-#include <vector>
 
 #include "messages/status.capnp.h"
 
@@ -14,8 +13,6 @@ namespace understudy::multi_writer {
 
 /// Returns the number of entries that `applied` covers.
 std::uint64_t entry_count(const crdt::version_vector& applied);
-/// Returns the names of `nodes`.
-std::vector<std::string> names_of(const node_context& node, const std::vector<node_id>& nodes);
 /// Returns a message such as "2 of 3 replicas needed, 1 reachable".
 std::string quorum_unavailable_text(std::size_t needed, std::size_t replicas,
                                     std::size_t reachable);

@@ -17,6 +17,12 @@ std::string_view role_name(message::Role role) {
   return roles[number < roles.size() ? number : 0].getProto().getName().cStr();
 }
 
+std::vector<std::string> names_of(const node_context& node, std::span<const node_id> nodes) {
+  std::vector<std::string> names;
+  for (const auto each : nodes) names.push_back(node.name_of(each));
+  return names;
+}
+
 std::string waiting_for_nodes_text(const std::vector<std::string>& missing,
                                    const std::string& reason) {
   return fmt::format("waits for {}: {}", fmt::join(missing, ", "), reason);
@@ -51,14 +57,10 @@ void fill_settings(message::ServiceStatus::Builder out, const std::string& servi
       static_cast<std::uint64_t>(sync_interval / std::chrono::milliseconds{1}));
 }
 
-void fill_key_usage(message::ServiceStatus::Builder out, const idempotency_table& keys,
-                    std::int64_t now_ms) {
+void fill_storage(message::ServiceStatus::Builder out, const change_log& log,
+                  const loss_journal* losses, const idempotency_table& keys, std::int64_t now_ms) {
   out.setIdempotencyBytes(keys.bytes());
   out.setIdempotencyOldestMillis(static_cast<std::uint64_t>(keys.oldest_age_ms(now_ms)));
-}
-
-void fill_disk_status(message::ServiceStatus::Builder out, const change_log& log,
-                      const loss_journal* losses) {
   out.setLastIndex(log.last_index().value);
   out.setLogFirstIndex(log.first_index().value);
   out.setLogBytes(log.disk_bytes());

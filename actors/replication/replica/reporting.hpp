@@ -9,6 +9,7 @@
 #include "runtime/node/telemetry/metrics.hpp"
 #include "runtime/storage/log/change_log.hpp"
 
+#include <span>
 #include <string>
 #include <vector>
 
@@ -19,10 +20,8 @@ namespace understudy {
 /// Returns the name of `role` in status output, such as "leader". The text is never freed.
 std::string_view role_name(message::Role role);
 
-/// Sets the fields about the idempotency keys of a replica.
-void fill_key_usage(message::ServiceStatus::Builder out, const idempotency_table& keys,
-                    std::int64_t now_ms);
-
+/// Returns the names of `nodes`.
+std::vector<std::string> names_of(const node_context& node, std::span<const node_id> nodes);
 /// Returns the status text for a service that is waiting for the nodes named in `missing` before
 /// starting.
 std::string waiting_for_nodes_text(
@@ -42,9 +41,10 @@ std::string starts_empty_text(const std::string& service);
 void fill_settings(message::ServiceStatus::Builder out, const std::string& service,
                    const partition_id& partition, acknowledgement default_mode,
                    duration sync_interval);
-/// Adds log and loss journal statistics to the status `out`. `losses` may be null.
-void fill_disk_status(message::ServiceStatus::Builder out, const change_log& log,
-                      const loss_journal* losses);
+/// Adds the statistics of the log, the loss journal and the idempotency keys to the status `out`.
+/// `losses` may be null.
+void fill_storage(message::ServiceStatus::Builder out, const change_log& log,
+                  const loss_journal* losses, const idempotency_table& keys, std::int64_t now_ms);
 
 /// Returns the metric labels of one partition of a service, merged with `extra`.
 metrics::labels group_labels(const std::string& service, const partition_id& partition,

@@ -166,9 +166,7 @@ void send_poll(bootstrap_actor* self) {
 /// a group that has lost all disks.
 std::string describe_wait(bootstrap_actor* self) {
   const auto assigned = self->group().assignment_or_all_nodes();
-  std::vector<std::string> missing;
-  for (const auto peer : self->state.poll.missing_peers(assigned))
-    missing.push_back(self->node().name_of(peer));
+  const auto missing = names_of(self->node(), self->state.poll.missing_peers(assigned));
   if (missing.empty()) return no_data_text(self->group().service.name());
   return assigned.is_bootstrapped
              ? waiting_for_nodes_text(missing, "the replica is empty although the group exists")

@@ -1,5 +1,6 @@
 #include "actors/replication/replica/requests/request_runner.hpp"
 
+#include "actors/replication/replica/reporting.hpp"
 #include "runtime/node/findings/notice_board.hpp"
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/service/import_records.hpp"
@@ -10,12 +11,10 @@
 namespace understudy {
 
 rejection disk_reserve_rejection(const node_context& node, std::span<const node_id> lacking) {
-  std::vector<std::string> names;
-  for (const auto each : lacking) names.push_back(node.name_of(each));
   return {message::Reason::DISK_FULL,
           fmt::format("no space left on the disks of {}, apart from the reserve; free some space, "
                       "or add nodes: reads and deletes still work",
-                      fmt::join(names, ", "))};
+                      fmt::join(names_of(node, lacking), ", "))};
 }
 
 std::optional<rejection> request_runner::admit(const message::Request::Reader& request,

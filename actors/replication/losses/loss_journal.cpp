@@ -6,8 +6,7 @@
 //    lost.
 // 3. poll_replays() reads what the replaying process has stored.
 //
-// Their callbacks reach the journal through an *attachment*. A new owner gets a new attachment, and
-// the old one is cleared, so that a callback for the previous owner does nothing.
+// Their callbacks pass through owner_task(), so that one for a previous owner does nothing.
 
 #include "actors/replication/losses/loss_journal.hpp"
 
@@ -50,23 +49,17 @@ result<std::unique_ptr<loss_journal>> loss_journal::open(const ports& node_ports
   return journal;
 }
 
-loss_journal::~loss_journal() {
-  if (attachment_) attachment_->self = nullptr;
-}
-
 void loss_journal::attach(caf::actor owner, changed_callback on_changed) {
-  // The tasks on their way to the previous owner must no longer touch the journal.
-  if (attachment_) attachment_->self = nullptr;
-  attachment_ = std::make_shared<attachment>(attachment{this, std::move(owner)});
+  owner_ = std::make_shared<const caf::actor>(std::move(owner));
   on_changed_ = std::move(on_changed);
   notify_changed();
 
   // The appends of the previous owner still run. An empty work item queues behind them, and so
   // tells when they have finished.
   if (!pending_appends_.empty())
-    submit(std::make_shared<append_work>(), [last = pending_appends_.back()](loss_journal& self) {
-      self.complete_appends(last);
-      self.notify_changed();
+    submit(std::make_shared<append_work>(), [this, last = pending_appends_.back()] {
+      complete_appends(last);
+      notify_changed();
     });
 
   // The timers and callbacks of the previous owner are void, so these activities start anew.
@@ -77,21 +70,26 @@ void loss_journal::attach(caf::actor owner, changed_callback on_changed) {
   schedule_replay_poll();
 }
 
-/// Appends the entries of `item` to the files, off the event loop. Then runs `callback` in the
-/// owner, unless the journal has got another owner or has been destroyed meanwhile.
-void loss_journal::submit(std::shared_ptr<append_work> item,
-                          std::function<void(loss_journal&)> callback) {
+/// Returns a task that runs `callback`, unless the journal has got another owner or has been
+/// destroyed by then.
+task loss_journal::owner_task(std::function<void()> callback) const {
+  return task{[owner = std::weak_ptr{owner_}, callback = std::move(callback)] {
+    if (!owner.expired()) callback();
+  }};
+}
+
+/// Appends the entries of `item` to the files, off the event loop, and then runs `callback`.
+void loss_journal::submit(std::shared_ptr<append_work> item, std::function<void()> callback) {
   executor_->run(
       lane::log,
       [item, writer = writer_] {
         if (!item->entries.empty()) item->outcome = writer->append(item->entries);
         item->dropped = writer->dropped();
       },
-      attachment_->owner, task{[attached = attachment_, item, callback = std::move(callback)] {
-        if (attached->self == nullptr) return;
-        attached->self->dropped_ = std::max(attached->self->dropped_, item->dropped);
-        callback(*attached->self);
-      }});
+      *owner_, owner_task([this, item, callback = std::move(callback)] {
+        dropped_ = std::max(dropped_, item->dropped);
+        callback();
+      }));
 }
 
 void loss_journal::add(std::vector<loss> losses,
@@ -107,10 +105,10 @@ void loss_journal::add(std::vector<loss> losses,
 
   // An earlier append may carry some of these losses, so its failure also fails this call.
   pending_appends_.push_back(item);
-  submit(item, [dependencies = pending_appends_, losses = std::move(losses),
-                callback = std::move(callback)](auto& self) {
-    self.complete_appends(dependencies.back());
-    self.notify_changed();
+  submit(item, [this, dependencies = pending_appends_, losses = std::move(losses),
+                callback = std::move(callback)] {
+    complete_appends(dependencies.back());
+    notify_changed();
     for (const auto& each : dependencies)
       if (!each->outcome) {
         callback(each->outcome.error());
@@ -156,15 +154,8 @@ bool loss_journal::track(const loss& record, bool durable) {
 
 /// Counts a loss that has become lost (`lost` is true), or stops counting one that no longer is.
 void loss_journal::update_counts(const loss_key& key, const tracked_loss& tracked, bool lost) {
-  const auto adjust = [lost](std::size_t& number) {
-    if (lost)
-      ++number;
-    else
-      --number;
-  };
-  adjust(lost_count_);
+  lost_count_ = lost ? lost_count_ + 1 : lost_count_ - 1;
   if (tracked.kind != loss_kind::ACKNOWLEDGED) return;
-  adjust(lost_acknowledged_);
 
   // Keep the index by which on_request_executed() finds the acknowledged losses.
   const request_id id{tracked.session, tracked.sequence};
@@ -184,7 +175,7 @@ void loss_journal::untrack(const loss_key& key) {
 }
 
 std::size_t loss_journal::lost_count(loss_kind kind) const {
-  return kind == loss_kind::ACKNOWLEDGED ? lost_acknowledged_ : lost_count_ - lost_acknowledged_;
+  return kind == loss_kind::ACKNOWLEDGED ? by_request_.size() : lost_count_ - by_request_.size();
 }
 
 void loss_journal::set_state(const loss_key& key, loss_state state) {
@@ -245,11 +236,9 @@ void loss_journal::schedule_replay_poll() {
   const auto is_open = [](const auto& each) {
     return is_lost(each.second.state) || each.second.state == loss_state::REPLAYING;
   };
-  if (!attachment_ || poll_scheduled_ || std::ranges::none_of(losses_, is_open)) return;
+  if (!owner_ || poll_scheduled_ || std::ranges::none_of(losses_, is_open)) return;
   poll_scheduled_ = true;
-  clock_->after(replay_poll_interval, attachment_->owner, task{[attached = attachment_] {
-                  if (attached->self != nullptr) attached->self->poll_replays();
-                }});
+  clock_->after(replay_poll_interval, *owner_, owner_task([this] { poll_replays(); }));
 }
 
 /// Reads the outcomes that the replaying process has stored, off the event loop, and applies them.
@@ -262,15 +251,13 @@ void loss_journal::poll_replays() {
         (void)read_replays(*storage, directory,
                            [&](const loss_update& each) { updates->push_back(each); });
       },
-      attachment_->owner, task{[attached = attachment_, updates] {
-        if (attached->self == nullptr) return;
-        auto& self = *attached->self;
-        const auto lost_before = self.lost_count_;
-        for (const auto& each : *updates) self.set_state(each.key, each.state);
-        if (self.lost_count_ != lost_before) self.notify_changed();
-        self.poll_scheduled_ = false;
-        self.schedule_replay_poll();
-      }});
+      *owner_, owner_task([this, updates] {
+        const auto lost_before = lost_count_;
+        for (const auto& each : *updates) set_state(each.key, each.state);
+        if (lost_count_ != lost_before) notify_changed();
+        poll_scheduled_ = false;
+        schedule_replay_poll();
+      }));
 }
 
 void loss_journal::notify_changed() const {
@@ -279,22 +266,21 @@ void loss_journal::notify_changed() const {
 
 void loss_journal::write_updates() {
   // One write runs at a time. The updates stay pending until it has succeeded.
-  if (pending_updates_.empty() || writing_updates_ || !attachment_) return;
+  if (pending_updates_.empty() || writing_updates_ || !owner_) return;
   writing_updates_ = true;
   auto item = std::make_shared<append_work>();
   for (const auto& update : pending_updates_) item->entries.push_back(encode(update));
-  submit(item, [item](loss_journal& self) {
-    self.writing_updates_ = false;
+  submit(item, [this, item] {
+    writing_updates_ = false;
     if (!item->outcome) {
-      self.schedule_update_retry();
+      schedule_update_retry();
       return;
     }
-    self.update_backoff_ = duration{0};
+    update_backoff_ = duration{0};
     // Further updates may have arrived behind those that were written.
-    self.pending_updates_.erase(
-        self.pending_updates_.begin(),
-        self.pending_updates_.begin() + static_cast<std::ptrdiff_t>(item->entries.size()));
-    self.write_updates();
+    pending_updates_.erase(pending_updates_.begin(),
+                           pending_updates_.begin() + std::ssize(item->entries));
+    write_updates();
   });
 }
 
@@ -303,11 +289,10 @@ void loss_journal::write_updates() {
 void loss_journal::schedule_update_retry() {
   update_backoff_ = backoff{update_backoff_min, update_backoff_max}.next(update_backoff_);
   if (std::exchange(retry_scheduled_, true)) return;
-  clock_->after(update_backoff_, attachment_->owner, task{[attached = attachment_] {
-                  if (attached->self == nullptr) return;
-                  attached->self->retry_scheduled_ = false;
-                  attached->self->write_updates();
-                }});
+  clock_->after(update_backoff_, *owner_, owner_task([this] {
+                  retry_scheduled_ = false;
+                  write_updates();
+                }));
 }
 
 }  // namespace understudy

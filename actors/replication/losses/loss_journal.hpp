@@ -36,7 +36,6 @@ class loss_journal {
   /// item or during startup.
   static result<std::unique_ptr<loss_journal>> open(const ports& node_ports, std::string directory,
                                                     std::uint64_t bytes_max);
-  ~loss_journal();
   loss_journal(const loss_journal&) = delete;
   loss_journal& operator=(const loss_journal&) = delete;
 
@@ -80,10 +79,6 @@ class loss_journal {
     request_sequence sequence;
     bool durable = false;
   };
-  struct attachment {
-    loss_journal* self;
-    caf::actor owner;
-  };
   struct append_work {
     std::vector<std::string> entries;
     /// Keys of the discarded writes that `entries` records. Empty if `entries` holds only state
@@ -118,14 +113,15 @@ class loss_journal {
   void schedule_replay_poll();
   void poll_replays();
   void notify_changed() const;
-  void submit(std::shared_ptr<append_work> item, std::function<void(loss_journal&)> callback);
+  task owner_task(std::function<void()> callback) const;
+  void submit(std::shared_ptr<append_work> item, std::function<void()> callback);
 
   std::shared_ptr<disk> disk_;
   std::string directory_;
   std::shared_ptr<executor> executor_;
   std::shared_ptr<clock> clock_;
   std::shared_ptr<loss_writer> writer_;
-  std::shared_ptr<attachment> attachment_;
+  std::shared_ptr<const caf::actor> owner_;  ///< Each attach() replaces the pointer.
   changed_callback on_changed_;
   std::map<loss_key, tracked_loss> losses_;
   /// The writes that were acknowledged to a client and still count as lost, by client session and
@@ -134,7 +130,6 @@ class loss_journal {
   /// Number of journaled writes that still count as lost, whether or not a client received an
   /// acknowledgement.
   std::size_t lost_count_ = 0;
-  std::size_t lost_acknowledged_ = 0;
   std::uint64_t dropped_ = 0;
   /// Running work items that append newly discarded writes to the journal files, in submission
   /// order.

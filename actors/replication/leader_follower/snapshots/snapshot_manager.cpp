@@ -121,15 +121,10 @@ snapshot_manager::snapshot_manager(const ports& node_ports, std::shared_ptr<log_
       retained_(std::move(found)),
       newest_data_bytes_(retained_.empty() ? 0 : retained_.front().bytes) {}
 
-snapshot_manager::~snapshot_manager() {
-  if (owner_token_) owner_token_->self = nullptr;
-}
-
 void snapshot_manager::attach(caf::actor owner, replica_store& store, const replica_limits& limits,
                               std::shared_ptr<disk_limit> space) {
   // Callbacks that are still on their way to the previous role must do nothing.
-  if (owner_token_) owner_token_->self = nullptr;
-  owner_token_ = std::make_shared<owner_token>(owner_token{this});
+  owner_token_ = std::make_shared<snapshot_manager*>(this);
   owner_ = std::move(owner);
   store_ = &store;
   limits_ = limits;

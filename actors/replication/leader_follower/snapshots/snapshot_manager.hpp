@@ -48,7 +48,6 @@ class snapshot_manager {
   /// `found` lists the usable snapshots on disk, newest first.
   snapshot_manager(const ports& node_ports, std::shared_ptr<log_files> files,
                    std::vector<snapshot_info> found);
-  ~snapshot_manager();
   snapshot_manager(const snapshot_manager&) = delete;
   snapshot_manager& operator=(const snapshot_manager&) = delete;
 
@@ -87,14 +86,11 @@ class snapshot_manager {
  private:
   enum class phase : unsigned char { idle, flushing_state, scanning, awaiting_log_sync, renaming };
   struct chunk_writer;
-  struct owner_token {
-    snapshot_manager* self;
-  };
 
   template <class F>
   task owner_task(F f) const {
-    return task{[token = owner_token_, f = std::move(f)] {
-      if (token->self != nullptr) f(*token->self);
+    return task{[token = std::weak_ptr{owner_token_}, f = std::move(f)] {
+      if (const auto self = token.lock()) f(**self);
     }};
   }
   persistent_state* stored() const;
@@ -129,7 +125,7 @@ class snapshot_manager {
   std::vector<snapshot_info> retained_;  ///< Newest first.
   std::uint64_t newest_data_bytes_;      ///< The data_bytes() of the newest snapshot.
   std::multiset<snapshot_id> pinned_;
-  std::shared_ptr<owner_token> owner_token_;
+  std::shared_ptr<snapshot_manager*> owner_token_;
   caf::actor owner_;
   replica_store* store_ = nullptr;
   replica_limits limits_;

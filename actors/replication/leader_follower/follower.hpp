@@ -66,9 +66,6 @@ struct follower_state {
   bool rollback_pending = false;
   /// True if the leader lacks entries that this replica has committed (truncation_journal.hpp).
   bool diverged = false;
-  /// True while log entries that are about to be truncated are copied to the loss journal, the
-  /// on-disk record of discarded writes.
-  bool journaling = false;
   /// Callbacks to run once the log entries that are about to be truncated have been copied to the
   /// loss journal, the on-disk record of discarded writes.
   std::vector<std::function<void(bool journaled)>> journal_waiters;

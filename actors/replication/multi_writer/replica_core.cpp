@@ -279,10 +279,14 @@ replica_admission replica_core::admit_opened(const peer_table::summary& peers,
 
 bool replica_core::try_start_serving(const peer_table::summary& peers) {
   // Wait for the mark "initialized", and for a snapshot that is only partly installed.
-  if (bootstrapping_ || is_merging() || open_->data->log().is_installing()) return false;
+  auto& log = open_->data->log();
+  if (log.is_initializing() || is_merging() || log.is_installing()) return false;
 
   const auto next = admit_opened(peers, group_.assignment.is_recovering());
-  if (next == replica_admission::initialize || next == replica_admission::start_empty) initialize();
+  if (next == replica_admission::initialize || next == replica_admission::start_empty) {
+    if (!is_switching_in()) report_new_directory();
+    log.mark_initialized(self_.node().id, [this] { notify(); });
+  }
   if (next != replica_admission::serve) return false;
   if (!open_->feed.check_received_keys()) return false;
   enter(replica_phase::serving);
@@ -309,16 +313,6 @@ void replica_core::report_new_directory() const {
               " is new or was lost. Writes that only those disks had are lost, even if "
               "acknowledged; the service continues with the data of the remaining replicas");
   }
-}
-
-/// Writes the mark "initialized". try_start_serving() succeeds once the mark is durable.
-void replica_core::initialize() {
-  if (!is_switching_in()) report_new_directory();
-  bootstrapping_ = true;
-  open_->data->log().mark_initialized(self_.node().id, [this] {
-    bootstrapping_ = false;
-    notify();
-  });
 }
 
 void replica_core::stop_serving() {

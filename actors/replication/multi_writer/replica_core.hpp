@@ -137,7 +137,6 @@ class replica_core {
   replica_admission admit_damaged(bool has_source = false) const;
   replica_admission admit_opened(const peer_table::summary& peers, bool is_recovering) const;
   void report_new_directory() const;
-  void initialize();
   void tick();
   void track_disk_stall();
   void track_catch_up();
@@ -171,10 +170,9 @@ class replica_core {
   timer tick_timer_;
   bool quiescent_ = false;  ///< True if that timer uses the quiescent interval.
   timer flush_timer_;
-  bool has_existed_ = false;    ///< See assignment_facts.
-  bool bootstrapping_ = false;  ///< True while the mark "initialized" is being written.
-  bool snapshotting_ = false;   ///< True while a timer paces the chunks of a local snapshot.
-  bool disk_full_ = false;      ///< The state of the disk in the last event.
+  bool has_existed_ = false;   ///< See assignment_facts.
+  bool snapshotting_ = false;  ///< True while a timer paces the chunks of a local snapshot.
+  bool disk_full_ = false;     ///< The state of the disk in the last event.
 };
 
 }  // namespace understudy::multi_writer

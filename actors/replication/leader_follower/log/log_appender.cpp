@@ -41,7 +41,7 @@ void fill_replica_state(follower_actor* self, message::AppendReply::Builder repl
 /// truncated. Otherwise starts the journal write and afterwards asks the leader to resend the
 /// entries.
 bool prepare_truncation(follower_actor* self, log_index first_new) {
-  if (self->state.journaling) return false;
+  if (!self->state.journal_waiters.empty()) return false;
   const auto reason = "leader " + self->name_of(self->leader()) + " of epoch " +
                       to_string(self->epoch()) + " does not have it";
   return truncation_journal::ensure_journaled_after(

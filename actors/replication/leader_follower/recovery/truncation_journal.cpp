@@ -246,14 +246,11 @@ bool ensure_journaled_after(follower_actor* self, log_index last, const std::str
 
   // One copy runs at a time, and all callers wait for it.
   s.journal_waiters.push_back(std::move(on_done));
-  if (s.journaling) return false;
-  s.journaling = true;
+  if (s.journal_waiters.size() > 1) return false;
 
   self->store().losses->add(std::move(found), [self](result<std::vector<loss>> journaled) {
     if (self->is_ending()) return;
-    auto& current = self->state;
-    current.journaling = false;
-    auto waiters = std::exchange(current.journal_waiters, {});
+    auto waiters = std::exchange(self->state.journal_waiters, {});
 
     // A full disk only postpones the truncation. Any other error ends the role.
     const bool is_disk_full = !journaled && journaled.error().code == errc::disk_full;

@@ -28,21 +28,16 @@ store::apply_result causal_buffer::deliver(entry_bytes batch,
 void causal_buffer::drain(std::vector<crdt::conflict>& conflicts) {
   // Applying one origin's batch may unblock another origin, so repeat until nothing applies.
   bool has_applied = true;
-  while (has_applied) has_applied = apply_ready_batches(conflicts);
-}
-
-/// Makes one pass over all origins. Returns true if it has applied an entry.
-bool causal_buffer::apply_ready_batches(std::vector<crdt::conflict>& conflicts) {
-  bool has_applied = false;
-  for (auto& [origin, waiting] : batches_)
-    has_applied |= apply_ready_batches_of(waiting, conflicts);
-  std::erase_if(batches_, [](const auto& each) { return each.second.empty(); });
-  return has_applied;
+  while (has_applied) {
+    has_applied = false;
+    for (auto& [origin, waiting] : batches_) has_applied |= apply_ready_batches(waiting, conflicts);
+    std::erase_if(batches_, [](const auto& each) { return each.second.empty(); });
+  }
 }
 
 /// Applies the batches of one origin until one is blocked. Returns true if it has applied an entry.
-bool causal_buffer::apply_ready_batches_of(std::map<std::uint64_t, entry_bytes>& waiting,
-                                           std::vector<crdt::conflict>& conflicts) {
+bool causal_buffer::apply_ready_batches(std::map<std::uint64_t, entry_bytes>& waiting,
+                                        std::vector<crdt::conflict>& conflicts) {
   bool has_applied = false;
   while (!waiting.empty()) {
     // The entries of one origin depend on each other, so only the first batch can be ready.

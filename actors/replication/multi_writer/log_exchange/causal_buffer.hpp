@@ -28,9 +28,8 @@ class causal_buffer {
   void expire();
 
  private:
-  bool apply_ready_batches(std::vector<crdt::conflict>& conflicts);
-  bool apply_ready_batches_of(std::map<std::uint64_t, entry_bytes>& waiting,
-                              std::vector<crdt::conflict>& conflicts);
+  bool apply_ready_batches(std::map<std::uint64_t, entry_bytes>& waiting,
+                           std::vector<crdt::conflict>& conflicts);
   void clear();
 
   const node_context& node_;

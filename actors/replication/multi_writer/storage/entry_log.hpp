@@ -77,6 +77,7 @@ class entry_log {
   bool reports_initialized() const { return is_initialized() || uninitializing_; }
   /// Marks the directory as initialized, and calls `callback` once the mark is durable.
   void mark_initialized(node_id self, std::function<void()> callback);
+  bool is_initializing() const { return initializing_; }
   bool is_durably_initialized() const { return is_initialized() && !initializing_; }
   /// Marks the directory as uninitialized, and changes the directory's id.
   void mark_uninitialized();

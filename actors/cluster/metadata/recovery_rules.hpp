@@ -5,7 +5,7 @@
 /// One new view removes the lost nodes, and gives each group without a majority to its survivors:
 /// - A multi-writer partition or a lease group continues at once, because the view alone defines
 ///   its members. Its other survivors hand over their entries. The partition may start empty, but
-///   only once (assignment::is_recovering()).
+///   only once, so a replica that starts waits for the end of the recovery (admission.hpp).
 /// - A Raft group enters the step `frozen`. The rest happens like a move (move_steps.hpp), so the
 ///   recovery continues by itself after any interruption.
 ///

@@ -3,7 +3,8 @@
 ///
 /// Empty directories look the same in a new group and in one that has lost its disks. Hence the
 /// rule: **a group starts empty only if it has never existed, or if a recovery permits it, and then
-/// once.** The permission ends when a replica reports its start (assignment::is_recovering()).
+/// once.** The permission ends when a replica reports that its directory is intact
+/// (assignment::is_recovering()).
 ///
 /// Raft also protects votes, and so has rules of its own (bootstrap_poll.hpp).
 
@@ -41,6 +42,7 @@ enum class replica_admission : unsigned char {
   catch_up,
   await_peers,
   await_operator,
+  await_commit,  ///< Wait until the cluster view has the end of the recovery.
 };
 
 inline replica_admission admit(replica_past past, const assignment_facts& group,
@@ -52,7 +54,8 @@ inline replica_admission admit(replica_past past, const assignment_facts& group,
     return peers.have_answered ? await_operator : await_peers;
   }
   if (!group.is_replica) return catch_up;
-  if (past == replica_past::intact) return serve;
+  // While the permission lasts, a further loss of the disk would take the new writes unnoticed.
+  if (past == replica_past::intact) return group.is_recovering ? await_commit : serve;
 
   // Any other directory takes what the peers have. A silent peer may have the only copy.
   const bool has_source = peers.have_data || past == replica_past::moved_in;

@@ -124,7 +124,7 @@ struct assignment {
   /// Returns the assignment version that added `node`, or 1 for an initial replica.
   std::uint64_t since(node_id node) const;
   bool is_moving() const { return step != move_phase::none; }
-  /// Multi-writer: returns true from a forced recovery until a replica has reported that it serves.
+  /// Multi-writer: returns true from a forced recovery until a replica has reported its start.
   /// Only during that time may the replicas start without the data that the partition once had.
   bool is_recovering() const { return recoveries > 0 && !is_bootstrapped; }
 

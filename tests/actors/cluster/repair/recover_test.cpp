@@ -214,6 +214,36 @@ TEST_P(WipedReplicas, WaitForAnotherRecoveryAfterASecondLoss) {
   }
 }
 
+// Until the end of the recovery is committed, node d would start empty after another loss too.
+TEST(Recover, AcknowledgesNoWriteOfANewReplicaBeforeItsEndIsCommitted) {
+  auto options = options_for(replication_pattern::leaderless, 5, 5);
+  options.replicas = 1;
+  operated_cluster run{options};
+  run.node("d").restart_empty();
+  ASSERT_EQ(run.await_status("the command recover", 20s), "");
+
+  // Node d learns of the recovery, and is cut off before it can report its start.
+  const auto is_recovering = [&] {
+    return run.node("d").context()->view()->find_assignment("courier", 3)->is_recovering();
+  };
+  std::function<void()> cut_off = [&] {
+    if (is_recovering())
+      run.world.network().isolate({"d"});
+    else
+      run.world.after(1ms, [&] { cut_off(); });
+  };
+  cut_off();
+  ASSERT_THAT(run.console.start_recovery({}), HasSubstr("courier/3"));
+  run.world.run_for(2s);
+  ASSERT_TRUE(is_recovering());
+  for (const auto& each : run.add_to_all("d", 1)) EXPECT_FALSE(each.done());
+
+  run.world.network().heal();
+  run.world.run_for(5s);
+  EXPECT_EQ(run.await_healthy(), "");
+  for (const auto& each : run.add_to_all("d", 1)) EXPECT_TRUE(each.done());
+}
+
 TEST(Recover, AcceptsNoLossOfTheSurvivorWhileItsPartitionIsRebuilt) {
   auto options = options_for(replication_pattern::leaderless, 5, 5, {.bytes_per_second = 1u << 16});
   options.replicas = 2;

@@ -43,7 +43,13 @@ TEST(ReplicaAdmission, StartsEmptyOnlyInANewGroupOrInARecovery) {
 
 TEST(ReplicaAdmission, ServesOnlyFromTheIntactDirectoryOfAReplica) {
   expect_only_if(verdict::serve, [](const situation& each) {
-    return each.group.is_replica && each.directory == past::intact;
+    return each.group.is_replica && each.directory == past::intact && !each.group.is_recovering;
+  });
+}
+
+TEST(ReplicaAdmission, StartsToServeOnlyAfterTheEndOfARecovery) {
+  expect_only_if(verdict::await_commit, [](const situation& each) {
+    return each.group.is_replica && each.directory == past::intact && each.group.is_recovering;
   });
 }
 

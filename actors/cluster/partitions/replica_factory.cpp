@@ -163,9 +163,8 @@ caf::actor spawn_multi_writer(caf::actor_system& system, const node_ptr& node,
       .move_budget = environment.move_budget};
 
   // The other replicas may have data that an empty replica lacks if the group is older than this
-  // directory, if a move has added this replica, or if the group has completed a move before.
-  made.existing =
-      predates_directory(*node, definition.name()) || since > 1 || made.assignment.is_bootstrapped;
+  // directory, or if a move has added this replica.
+  made.existing = predates_directory(*node, definition.name()) || since > 1;
 
   const bool is_proxy = since == 0;
   const bool is_leaderless = settings.replication == replication_pattern::leaderless;

@@ -274,7 +274,10 @@ replica_admission replica_core::admit_opened(const peer_table::summary& peers,
     facts.are_merged = open_->move.has_merged() || (peers.unmerged.empty() && facts.have_data);
   }
   const bool is_replica = role() == replica_role::replica;
-  return admit(past, {is_replica, has_existed_, is_recovering}, facts);
+  // Only a replica that serves creates entries, so even one entry proves that the group has served.
+  const bool has_existed = has_existed_ || group_.assignment.is_bootstrapped ||
+                           !open_->data->records().applied().empty();
+  return admit(past, {is_replica, has_existed, is_recovering}, facts);
 }
 
 bool replica_core::try_start_serving(const peer_table::summary& peers) {

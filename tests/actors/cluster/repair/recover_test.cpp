@@ -347,6 +347,29 @@ TEST(Recover, IsNeededIfTheSourceOfARepairLosesItsDisk) {
             "");
 }
 
+// Node c has founded the cluster, so only the entries that it has copied show the partition's past.
+TEST(Recover, IsNeededIfAFounderHasCopiedSomeEntriesButNeverServed) {
+  operated_cluster run{options_for(replication_pattern::leaderless, 5, 5)};
+  run.fill(40);
+  run.crash({"c", "e"});
+  auto files = run.node("c").disk().back_up();
+  std::erase_if(files, [](const auto& each) {
+    return each.first.starts_with("courier/replicas/partitions/2/");
+  });
+  run.node("c").disk().restore(files, /*copied=*/false);
+
+  // Node c copies from d, and waits for e.
+  run.node("c").start();
+  run.world.run_for(10s);
+  for (const auto* name : {"d", "e"}) {
+    run.node(name).restart_empty();
+    run.world.run_for(10s);
+  }
+  EXPECT_EQ(run.await_status("no node has a complete copy of courier", 20s), "");
+  EXPECT_THAT(run.console.recover({}), HasSubstr("courier/2 continues with the records of"));
+  EXPECT_EQ(run.await_healthy(), "");
+}
+
 // Node d has last heard that e is empty too.
 TEST(Recover, LeavesAPartitionWhoseDataHasReturnedBehindACutLink) {
   auto options = options_for(replication_pattern::leaderless, 5, 5);

@@ -188,6 +188,19 @@ TEST_P(ClusterWithDamagedLog, DoesNotServeFromItsOnlyReplica) {
   }
 }
 
+TEST_P(ClusterWithDamagedLog, DoesNotStartEmptyAfterAllLogsWereDeleted) {
+  cluster_with_small_segments cluster{GetParam(), 3};
+  cluster.write(5);
+  for (const auto& name : cluster.nodes()) cluster.node(name).kill();
+  for (const auto& name : cluster.nodes()) cluster.log_of(name).delete_all();
+  for (const auto& name : cluster.nodes()) cluster.node(name).start();
+  cluster.advance(5s);
+  EXPECT_EQ(cluster.read_all("a"), std::pair(0, 0));
+  for (const auto& name : cluster.nodes()) cluster.node(name).restart();
+  cluster.advance(5s);
+  EXPECT_EQ(cluster.read_all("a"), std::pair(0, 0)) << "the new logs must not hide the loss";
+}
+
 TEST_P(ClusterWithDamagedLog, LosesNothingWithLogThatASnapshotCovers) {
   for (const std::size_t nodes : {1, 3})
     for (const auto damage :

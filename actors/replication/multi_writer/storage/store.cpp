@@ -15,6 +15,8 @@
 #include "runtime/storage/log/corruption.hpp"
 #include "runtime/storage/log/open_log.hpp"
 #include "runtime/storage/log/recovery.hpp"
+#include "runtime/storage/log/segment_files.hpp"
+#include "runtime/storage/quarantine.hpp"
 
 #include <algorithm>
 
@@ -31,15 +33,20 @@ bool is_only_replica(const group& replica_group) {
   return replica_group.assignment.involved_nodes().size() == 1;
 }
 
-/// Refuses a log of which every file is gone. The other replicas would refill such a log, but the
-/// only replica would begin empty.
+/// Notices a log of which every file is gone. The only replica would begin empty, and so refuses
+/// it.
 status check_log_exists(disk& storage, const group& replica_group) {
   const auto marker = log_marker_path(replica_group);
-  if (!is_only_replica(replica_group) || !storage.open(marker, open_mode::read)) return done{};
+  if (!storage.open(marker, open_mode::read)) return done{};
   // The marker without any file in the directory means that someone has deleted the log.
   auto names = storage.list(replica_group.directory);
   if (!names) return names.error();
   if (!names->empty()) return done{};
+
+  // The peers refill the log, unless theirs are gone too. An empty quarantine then still shows that
+  // the group has existed (replica_core::open()), although the new log hides the deletion.
+  if (!is_only_replica(replica_group))
+    return make_log_directory(storage, quarantine{parent_of(replica_group.directory)}.path("log"));
   return failure{errc::corrupted, replica_group.directory +
                                       ": the change log is missing; "
                                       "to begin empty, delete " +

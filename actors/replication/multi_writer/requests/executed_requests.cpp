@@ -1,6 +1,7 @@
 #include "actors/replication/multi_writer/requests/executed_requests.hpp"
 
 #include "runtime/core/bytes.hpp"
+#include "runtime/service/import_records.hpp"
 
 #include <string>
 #include <utility>
@@ -28,6 +29,14 @@ void executed_requests::record_entry(const crdt::dot& entry, crdt::hlc_timestamp
   result += metadata.reply;
   keys_.insert(metadata.idempotency_key,
                {result, written_at.ms(), {limits_.idempotency_seconds}, metadata.owner});
+}
+
+void executed_requests::forget_keys_if_erased(const crdt::entry& applied) {
+  // Only the step `begin` of a restore both clears the records and writes the marker.
+  const auto& changes = applied.changes;
+  if (std::ranges::count(changes, crdt::change_kind::clear, &crdt::change::kind) > 0 &&
+      changes.back().key == restore_marker_key)
+    keys_.forget_all(applied.timestamp.ms());
 }
 
 std::optional<executed_requests::outcome> executed_requests::find_by_idempotency_key(

@@ -58,6 +58,9 @@ class executed_requests {
   /// Records the reply of a local or remote entry, if the entry's request had an idempotency key.
   void record_entry(const crdt::dot& entry, crdt::hlc_timestamp written_at,
                     const request_metadata& metadata);
+  /// Forgets all idempotency keys if `applied` erases the remains of an interrupted restore. They
+  /// may be those of another backup, and would make a retry skip a write that the records lack.
+  void forget_keys_if_erased(const crdt::entry& applied);
   idempotency_table& keys() { return keys_; }
   const idempotency_table& keys() const { return keys_; }
   /// Describes the keys for a backup.

@@ -184,6 +184,7 @@ result<log_replayer::replayed_batch> log_replayer::replay_batch(std::string_view
         found.blocked = found.blocked || *applied == crdt::apply_outcome::missing_dependencies;
 
         // The table of idempotency keys is not stored, but rebuilt from the entries.
+        requests_.forget_keys_if_erased(next);
         if (const auto metadata = decode_metadata(next.metadata))
           requests_.record_entry(next.id, next.timestamp, *metadata);
         return true;

@@ -235,10 +235,12 @@ crdt::version_vector store::vector_through(log_index index) const {
 /// Notes that the records of `applied` were changed at the log position `index` (see changed_at()).
 void store::index_changes(const crdt::entry& applied, log_index index) {
   for (const auto& each : applied.changes)
-    if (each.kind == crdt::change_kind::clear)
+    if (each.kind == crdt::change_kind::clear) {
       changed_at_.fill(index);
-    else
+      requests_.forget_keys_if_erased(applied);
+    } else {
       changed_at_[bucket_of(each.key)] = index;
+    }
 }
 
 // -- Local entries

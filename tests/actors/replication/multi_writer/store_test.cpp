@@ -5,6 +5,7 @@
 #include "actors/replication/multi_writer/storage/store.hpp"
 #include "messages/text.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
+#include "runtime/service/import_records.hpp"
 #include "runtime/simulation/machine/sim_disk.hpp"
 #include "tests/runtime/storage/log/log_harness.hpp"
 #include "tests/support/record_counter.hpp"
@@ -152,6 +153,38 @@ TEST(Store, LogsOnlyTheApplicableEntriesOfABatch) {
 }
 
 // One corrupted read may be transient. A second one at the same index proves disk damage.
+// The interrupted restore may have brought the keys of a newer backup.
+TEST(Store, ForgetsTheIdempotencyKeysWhenARestoreBeginsAgain) {
+  node a{"a"};
+  node b{"b"};
+  const auto clear_and_put = [&](std::string_view key, const request_metadata* metadata) {
+    crdt::request_view view{a.data->records(), a.clock->wall_ms()};
+    view.clear();
+    view.put(key, "value");
+    (void)a.data->write(view, metadata);
+    a.data->flush_batch();
+    a.items->run_all();
+    a.replicate_to(b);
+  };
+  const auto knows = [](node& replica, std::uint64_t key) {
+    return replica.data->requests().find_by_idempotency_key(key).has_value();
+  };
+  const request_metadata earlier{.session = {1}, .sequence = {1}, .idempotency_key = 7};
+  const request_metadata later{.session = {1}, .sequence = {2}, .idempotency_key = 8};
+  clear_and_put("x", &earlier);
+  clear_and_put("y", nullptr);
+  EXPECT_TRUE(knows(a, 7) && knows(b, 7)) << "a client's clear keeps the keys";
+
+  clear_and_put(restore_marker_key, nullptr);
+  clear_and_put("z", &later);
+  for (int start = 0; start < 2; ++start)
+    for (auto* replica : {&a, &b}) {
+      EXPECT_FALSE(knows(*replica, 7));
+      EXPECT_TRUE(knows(*replica, 8));
+      replica->open();
+    }
+}
+
 TEST(Store, FailsAfterTwoCorruptedReadsOfAnEntry) {
   node a{"a"};
   a.put_many(50);

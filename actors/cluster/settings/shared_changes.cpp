@@ -7,8 +7,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include <algorithm>
-
 namespace understudy {
 
 namespace {
@@ -40,13 +38,6 @@ std::string describe_rights(const user& entry) {
   return entry.may_impersonate ? text + "+impersonate" : text;
 }
 
-/// Returns true if `owner` has every secret that `of` has.
-bool has_all_secrets(const user& owner, const user& of) {
-  return std::ranges::all_of(of.secret_hashes, [&owner](const auto& hash) {
-    return std::ranges::count(owner.secret_hashes, hash) > 0;
-  });
-}
-
 std::string join_changes(const std::vector<std::string>& words) {
   return words.empty() ? "unchanged" : fmt::format("{}", fmt::join(words, ","));
 }
@@ -64,14 +55,12 @@ std::string describe_users_change(const std::string& before_text, const std::str
       words.push_back("add:" + name + ":" + describe_rights(entry));
       continue;
     }
-    const bool has_same_rights = known->role == entry.role && known->prefixes == entry.prefixes &&
-                                 known->groups == entry.groups &&
-                                 known->may_impersonate == entry.may_impersonate;
-    if (!has_same_rights) words.push_back("set:" + name + ":" + describe_rights(entry));
+    if (!known->has_same_rights(entry))
+      words.push_back("set:" + name + ":" + describe_rights(entry));
 
     // "rotate" stands for a new secret, and "retire" for one that is gone.
-    if (!has_all_secrets(*known, entry)) words.push_back("rotate:" + name);
-    if (!has_all_secrets(entry, *known)) words.push_back("retire:" + name);
+    if (!known->has_all_secrets_of(entry)) words.push_back("rotate:" + name);
+    if (!entry.has_all_secrets_of(*known)) words.push_back("retire:" + name);
   }
 
   // The removal of a user implies the revocation, which then needs no word of its own.
@@ -92,8 +81,8 @@ std::string describe_first_difference(const std::string& one_text, const std::st
     for (const auto& [name, entry] : first->users()) {
       const auto known = second->users().find(name);
       if (known == second->users().end()) return "the user " + name + ", whom only one lists";
-      if (describe_rights(entry) != describe_rights(known->second)) return "the rights of " + name;
-      if (!has_all_secrets(entry, known->second)) return "the secrets of " + name;
+      if (!entry.has_same_rights(known->second)) return "the rights of " + name;
+      if (!entry.has_all_secrets_of(known->second)) return "the secrets of " + name;
     }
   return "their revoked certificates, or in the order of a user's secrets";
 }

@@ -143,6 +143,16 @@ bool user::allows(user_role needed, const key_set& accessed) const {
                              [&](std::string_view key) { return allows(needed, key); });
 }
 
+bool user::has_same_rights(const user& other) const {
+  return role == other.role && prefixes == other.prefixes && groups == other.groups &&
+         may_impersonate == other.may_impersonate;
+}
+
+bool user::has_all_secrets_of(const user& other) const {
+  return std::ranges::all_of(other.secret_hashes,
+                             [this](const auto& hash) { return has_secret_hash(*this, hash); });
+}
+
 result<user_table> user_table::parse(std::string_view text, const std::string& file,
                                      user_role anonymous) {
   bool has_valid_syntax = false;

@@ -53,6 +53,9 @@ struct user {
   /// Returns true if the user has the role `needed` for every record in `accessed`. A set that does
   /// not list keys counts as all keys.
   bool allows(user_role needed, const key_set& accessed) const;
+  /// Compares all but the names and the secrets.
+  bool has_same_rights(const user& other) const;
+  bool has_all_secrets_of(const user& other) const;
 };
 
 /// The proof of identity that a client has given. A login contains no rights, so a server looks the

@@ -129,10 +129,7 @@ word_list steps_to_narrow(const user& granted, const user& wanted) {
   }
 
   // The rights come last, because the user may be the operator who runs the steps.
-  const bool has_same_rights = wanted.role == granted.role && wanted.prefixes == granted.prefixes &&
-                               wanted.groups == granted.groups &&
-                               wanted.may_impersonate == granted.may_impersonate;
-  if (has_same_rights) return steps;
+  if (wanted.has_same_rights(granted)) return steps;
   auto options = std::string{" --role "} + name_of(wanted.role);
   for (const auto& each : wanted.prefixes) options += " --prefix=" + shell_word(each);
   for (const auto& each : wanted.groups) options += " --group=" + shell_word(each);

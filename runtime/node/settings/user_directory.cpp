@@ -12,11 +12,7 @@ bool keeps_rights(const user& previous, const user* next) {
   const bool keeps_role =
       next->role >= previous.role && next->may_impersonate >= previous.may_impersonate;
   const bool keeps_scope = next->prefixes == previous.prefixes && next->groups == previous.groups;
-  const bool keeps_secrets =
-      std::ranges::all_of(previous.secret_hashes, [next](const std::string& hash) {
-        return std::ranges::count(next->secret_hashes, hash) > 0;
-      });
-  return keeps_role && keeps_scope && keeps_secrets;
+  return keeps_role && keeps_scope && next->has_all_secrets_of(previous);
 }
 
 bool keeps_all_rights(const user_table& previous, const user_table& next) {

@@ -100,10 +100,11 @@ void read_own_users(own_file& file) {
       path_from_file(file.path, file.settings.root().table("cluster")->string("users"));
   const auto text = load_text(path);
   if (!text) return;
-  auto users = user_table::parse(*text, path);
-  if (users && file.error.empty()) file.users = users->to_toml();
+  auto& listed = file.listed_users;
+  listed = parsed_users{*text};
+  if (listed.error.empty() && file.error.empty()) file.users = listed.table.to_toml();
   // An empty file exists, and lists nobody.
-  file.listed_users = file.users.empty() ? *text + "\n" : file.users;
+  listed.text = file.users.empty() ? *text + "\n" : file.users;
 }
 
 }  // namespace

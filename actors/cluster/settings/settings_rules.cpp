@@ -91,8 +91,7 @@ status check_access_change(const cluster_view& view, const cluster_config& befor
                    "the file, or set anonymous = \"operate\""};
 
   // Conversely, an open cluster may close only if some user can still operate it.
-  auto users = user_table::parse(view.users.text, "the users");
-  const bool has_operator = users && users->has_operator();
+  const bool has_operator = parsed_users{view.users.text}.table.has_operator();
   if (was_open && anonymous_role_of(config) != user_role::operate && !has_operator)
     return failure{errc::invalid_config,
                    "no client could operate the cluster with these settings; first run `users add "

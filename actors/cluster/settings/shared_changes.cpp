@@ -11,11 +11,6 @@ namespace understudy {
 
 namespace {
 
-user_table users_or_none(const std::string& text) {
-  auto parsed = user_table::parse(text, "the users");
-  return parsed ? std::move(*parsed) : user_table{};
-}
-
 /// Escapes a value for an audit line. Also escapes the separators, or the prefix "a,remove:bob"
 /// would read as two changes.
 std::string escape_value(const std::string& value) {
@@ -45,7 +40,7 @@ std::string join_changes(const std::vector<std::string>& words) {
 }  // namespace
 
 std::string describe_users_change(const std::string& before_text, const std::string& after_text) {
-  const auto before = users_or_none(before_text), after = users_or_none(after_text);
+  const auto before = parsed_users{before_text}.table, after = parsed_users{after_text}.table;
   std::vector<std::string> words;
   for (const auto& [name, entry] : before.users())
     if (!after.users().contains(name)) words.push_back("remove:" + name);
@@ -75,7 +70,7 @@ std::string describe_users_change(const std::string& before_text, const std::str
 }
 
 std::string describe_first_difference(const std::string& one_text, const std::string& other_text) {
-  const auto one = users_or_none(one_text), other = users_or_none(other_text);
+  const auto one = parsed_users{one_text}.table, other = parsed_users{other_text}.table;
   // Compare in both directions, to find a user or a secret that either file lacks.
   for (const auto& [first, second] : {std::pair{&one, &other}, std::pair{&other, &one}})
     for (const auto& [name, entry] : first->users()) {

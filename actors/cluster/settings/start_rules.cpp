@@ -14,7 +14,7 @@ file_edit find_edit(const start_facts& facts, const shared_settings& stored) {
   access_texts files{file.settings, file.listed_users};
   // A file that has gone missing has not reverted its edit.
   if (files.settings.empty()) files.settings = facts.pending_files.settings;
-  if (files.users.empty()) files.users = facts.pending_files.users;
+  if (files.users.text.empty()) files.users = facts.pending_files.users;
   if (facts.settled_files) return {*facts.settled_files, files};
 
   auto before = files;

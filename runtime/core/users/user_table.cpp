@@ -155,6 +155,7 @@ bool user::has_all_secrets_of(const user& other) const {
 
 result<user_table> user_table::parse(std::string_view text, const std::string& file,
                                      user_role anonymous) {
+  if (text.empty()) return user_table{anonymous};
   bool has_valid_syntax = false;
   auto parsed = toml_document{text, file}.read([&](const toml_reader& root) {
     has_valid_syntax = true;
@@ -301,6 +302,13 @@ const user* user_table::find(const login& client) const {
       client.certificate_issued_ms != 0 && revoked != revoked_until_ms_.end();
   if (may_be_revoked && client.certificate_issued_ms <= revoked->second) return nullptr;
   return &found->second;
+}
+
+parsed_users::parsed_users(std::string source, const std::string& file) : text(std::move(source)) {
+  if (auto parsed = user_table::parse(text, file))
+    table = std::move(*parsed);
+  else
+    error = parsed.error().text;
 }
 
 result<std::string> revise_users(const std::string& previous, const std::string& wanted,

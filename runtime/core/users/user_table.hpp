@@ -102,6 +102,7 @@ class user_table {
 
   /// Returns all users, without the anonymous user.
   const user_map& users() const { return users_; }
+  void set_anonymous_role(user_role role) { anonymous_.role = role; }
   /// Returns true if the table comes from pending().
   bool is_pending() const { return is_pending_; }
   /// Returns true if clients that have not logged in lack a right.
@@ -139,6 +140,18 @@ class user_table {
   /// added after older entries have been dropped.
   std::map<std::string, std::int64_t, std::less<>> revoked_until_ms_;
   bool is_pending_ = false;
+};
+
+/// The text of a users file, which need not be valid, together with its table.
+struct parsed_users {
+  parsed_users(std::string source = {}, const std::string& file = "the users");
+  explicit parsed_users(user_table users) : text(users.to_toml()), table(std::move(users)) {}
+
+  friend bool operator==(const parsed_users& x, const parsed_users& y) { return x.text == y.text; }
+
+  std::string text;
+  user_table table;   ///< Empty if the text is invalid.
+  std::string error;  ///< Why the text is invalid, or empty.
 };
 
 /// Applies the rules for every change of the users, and returns the text that replaces `previous`.

@@ -141,11 +141,6 @@ word_list steps_to_narrow(const user& granted, const user& wanted) {
 
 // -- All users
 
-user_table table_or_empty(const std::string& text) {
-  auto parsed = user_table::parse(text, "the users");
-  return parsed ? std::move(*parsed) : user_table{};
-}
-
 std::int64_t revoked_until(const user_table& users, const std::string& name) {
   const auto found = users.revocations().find(name);
   return found == users.revocations().end() ? 0 : found->second;
@@ -240,26 +235,26 @@ edited_access apply_file_edit(const file_edit& edit, const access_texts& cluster
   }
 
   // The users. Only a newer release can have written a text that this one cannot parse.
-  auto granted = user_table::parse(cluster.users, "the users");
-  if (!granted) return out;
-  const auto before = table_or_empty(rules_before.has_users ? edit.before.users : "");
-  const auto after = edit.after.users.empty() ? before : table_or_empty(edit.after.users);
-  const auto settled = withdraw_users(*granted, before, after, out);
-  const bool is_file_valid = static_cast<bool>(user_table::parse(edit.after.users, file));
+  if (!cluster.users.error.empty()) return out;
+  auto granted = cluster.users.table;
+  const auto before = rules_before.has_users ? edit.before.users.table : user_table{};
+  const auto& after = edit.after.users.text.empty() ? before : edit.after.users.table;
+  const auto settled = withdraw_users(granted, before, after, out);
+  const bool is_file_valid = edit.after.users.error.empty();
 
   // The operator must be able to log in for the steps.
   const bool locks_out = out.is_stricter() && out.rules.anonymous != user_role::operate &&
-                         !granted->has_operator_with_secret();
-  const bool lacks_operator = locks_out && !granted->has_operator();
-  if (locks_out) add_new_logins(*granted, before, after);
-  if (!locks_out && is_file_valid) out.settled.users = settled.to_toml();
+                         !granted.has_operator_with_secret();
+  const bool lacks_operator = locks_out && !granted.has_operator();
+  if (locks_out) add_new_logins(granted, before, after);
+  if (!locks_out && is_file_valid) out.settled.users = parsed_users{settled};
   if (out.is_stricter()) {
-    out.users = granted->to_toml();
+    out.users = parsed_users{granted};
     out.pending = edit.after;
   }
 
   if (lacks_operator)
-    if (auto step = step_for_operator(*granted, is_listed(out.stricter_keys, "users")))
+    if (auto step = step_for_operator(granted, is_listed(out.stricter_keys, "users")))
       out.steps.insert(out.steps.begin(), std::move(*step));
   if (!is_file_valid && out.is_stricter())
     out.steps = {"correct the users file, which is invalid, and restart the node"};

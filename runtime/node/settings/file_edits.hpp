@@ -17,7 +17,7 @@ namespace understudy {
 /// The two texts that grant rights, in the files of a node or in the cluster.
 struct access_texts {
   shared_settings settings = {};  ///< Empty if the node has no file.
-  std::string users = {};         ///< Empty if there is no users file. May be invalid.
+  parsed_users users = {};        ///< Has no text if there is no users file.
 
   friend bool operator==(const access_texts&, const access_texts&) = default;
 };
@@ -30,7 +30,7 @@ struct file_edit {
 /// What a node grants, and how that differs from the cluster.
 struct edited_access {
   access_rules rules;
-  std::string users;  ///< As TOML text.
+  parsed_users users;
   /// The keys of `[cluster]` by which the edit withdraws a right that the cluster grants.
   std::vector<std::string> stricter_keys = {};
   /// Likewise, the names of the users.

@@ -60,8 +60,10 @@ node_settings::node_settings(cluster_config started, start_plan plan, understudy
   // but the node serves no data meanwhile, and follow() cancels the requests whose rights have
   // ended. A node with a stored view ignores the file's users, and waits for the cluster's.
   const auto anonymous = anonymous_role_of(started_);
-  auto own = user_table::parse(origin_of(started_).file_users, started_.users, anonymous);
-  if (own && (started_.users.empty() || !plan_.has_stored_view))
+  const bool uses_own = started_.users.empty() || !plan_.has_stored_view;
+  auto own =
+      user_table::parse(uses_own ? origin_of(started_).file_users : "", started_.users, anonymous);
+  if (own && uses_own)
     users_->replace(std::move(*own));
   else
     users_->await_cluster(anonymous);
@@ -148,8 +150,8 @@ void node_settings::adopt_access(snapshot& next) {
   if (file_access_ && stricter_of(stored, *file_access_) == stored) file_access_.reset();
   if (stored.allows_plain_text) awaits_insecure_ = false;
 
-  const auto& edited =
-      next.access.emplace(apply_file_edit(edit_, {next.values, next.users.text}, plan_.file.path));
+  const access_texts cluster{next.values, {next.users.text, "the cluster's users"}};
+  const auto& edited = next.access.emplace(apply_file_edit(edit_, cluster, plan_.file.path));
   edit_.before = edited.settled;
   auto rules = file_access_ ? stricter_of(edited.rules, *file_access_) : edited.rules;
   // A valid file without `insecure` has TLS and access rules for each port beyond loopback.
@@ -167,18 +169,19 @@ void node_settings::adopt_access(snapshot& next) {
   if (follows_file && !next.users.text.empty())
     rules.anonymous = std::min(rules.anonymous, plan_.file.settings.access().anonymous);
 
-  auto table = user_table::parse(edited.users, "the cluster's users", rules.anonymous);
-  if (!table) {
-    log_->write(severity::error, "users_rejected", {{"reason", table.error().text}});
+  if (!edited.users.error.empty()) {
+    log_->write(severity::error, "users_rejected", {{"reason", edited.users.error}});
     return;
   }
-  const bool awaits_first_users = rules.anonymous < stored.anonymous && table->users().empty();
+  auto table = edited.users.table;
+  table.set_anonymous_role(rules.anonymous);
+  const bool awaits_first_users = rules.anonymous < stored.anonymous && table.users().empty();
   if (refuses_clients())
     users_->adopt_from_cluster(user_table::pending(user_role::none));
   else if (awaits_first_users)
     users_->adopt_from_cluster(user_table::pending(rules.anonymous));
   else
-    users_->adopt_from_cluster(std::move(*table));
+    users_->adopt_from_cluster(std::move(table));
 }
 
 }  // namespace understudy

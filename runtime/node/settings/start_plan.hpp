@@ -19,7 +19,7 @@ struct own_file {
   shared_settings settings = {};
   std::string users = {};  ///< The users file. Empty unless both files are valid.
   /// Like `users`, but also if one of the files is invalid, because it may still withdraw rights.
-  std::string listed_users = {};
+  parsed_users listed_users = {};
   std::string error = {};  ///< Why the file is invalid or missing, or empty.
   /// The result of hash_with_values() for `settings`, or 0. It never leaves the process.
   std::uint64_t hash_with_values = 0;

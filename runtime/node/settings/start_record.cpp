@@ -44,10 +44,11 @@ std::optional<access_texts> load_texts(disk& storage, const std::string& path) {
 status store_texts(disk& storage, const std::string& path, const access_texts& texts) {
   const auto stored = load_view(storage, path);
   const auto before = stored ? *stored : cluster_view{};
-  if (before.settings.text == texts.settings.text() && before.users.text == texts.users)
+  if (before.settings.text == texts.settings.text() && before.users.text == texts.users.text)
     return done{};
   if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
-  return store_view(storage, {.settings = {texts.settings.text()}, .users = {texts.users}}, path);
+  return store_view(storage, {.settings = {texts.settings.text()}, .users = {texts.users.text}},
+                    path);
 }
 
 }  // namespace

@@ -124,13 +124,13 @@ TEST(FileEdit, WithdrawsOnlyTheRightsOfUsersThatItDropsAndTheClusterGrants) {
     SCOPED_TRACE(each.before + " -> " + each.after + " against " + each.cluster);
     const auto access =
         apply_file_edit({texts(each.before), texts(each.after)}, texts(each.cluster), "kv.toml");
-    EXPECT_EQ(normalized_users(access.users), normalized_users(texts(each.granted).users));
+    EXPECT_EQ(access.users.table.to_toml(), texts(each.granted).users.table.to_toml());
     EXPECT_EQ(steps_of(access), each.steps);
 
     // The next start comes to the same result, and a reverted edit leaves nothing behind.
     const auto again =
         apply_file_edit({access.settled, texts(each.after)}, texts(each.cluster), "");
-    EXPECT_EQ(again.users, access.users);
+    EXPECT_EQ(again.users.text, access.users.text);
     if (each.steps.empty()) continue;
     EXPECT_FALSE(apply_file_edit({access.settled, texts(each.before)}, texts(each.cluster), "")
                      .is_stricter());
@@ -141,16 +141,16 @@ TEST(FileEdit, LetsOnlyItsNewSecretsLogInIfNoOperatorRemains) {
   const auto logins = cluster_table(with_logins);
   const auto ann = user_entry("ann", "operate");
   const auto first = apply_file_edit({{cluster_table("")}, {logins, ann}}, {cluster_table("")}, "");
-  EXPECT_EQ(first.users, normalized_users(ann));
+  EXPECT_EQ(first.users.text, normalized_users(ann));
 
   // The cluster has removed zoe, whose old secret must not return.
   const auto zoe = user_entry("zoe", "operate");
   const auto last = apply_file_edit({{logins, ann + zoe}, {logins, zoe}}, {logins, ann}, "");
-  EXPECT_EQ(last.users, normalized_users(""));
+  EXPECT_EQ(last.users.text, normalized_users(""));
   EXPECT_THAT(last.steps.front(), HasSubstr("users add NAME --role operate"));
 
   const auto replaced = apply_file_edit({{logins, ann}, {logins, zoe}}, {logins, ann}, "");
-  EXPECT_EQ(replaced.users, normalized_users(zoe));
+  EXPECT_EQ(replaced.users.text, normalized_users(zoe));
   EXPECT_EQ(steps_of(replaced), "run `users add zoe --role operate`; run `users remove ann`");
 }
 
@@ -159,8 +159,8 @@ TEST(FileEdit, WithdrawsNothingByAMissingFileAndAllByAnInvalidOne) {
   EXPECT_FALSE(apply_file_edit({files, {}}, files, "").is_stricter());
   EXPECT_FALSE(apply_file_edit({files, {files.settings}}, files, "").is_stricter());
 
-  const auto invalid = apply_file_edit({files, {files.settings, "[user"}}, files, "");
-  EXPECT_EQ(invalid.users, normalized_users(""));
+  const auto invalid = apply_file_edit({files, {files.settings, std::string{"[user"}}}, files, "");
+  EXPECT_EQ(invalid.users.text, normalized_users(""));
   EXPECT_THAT(steps_of(invalid), HasSubstr("correct the users file"));
   EXPECT_EQ(invalid.settled, files);
 }

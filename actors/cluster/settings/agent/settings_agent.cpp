@@ -459,8 +459,9 @@ class settings_agent final : public node_actor {
 
   /// Records the files with which the next start compares the node's files.
   void store_files(const edited_access& access) {
+    if (access.settled.settings.empty() || is_storing_files_) return;
+    if (access.settled == stored_files_.first && access.pending == stored_files_.second) return;
     const std::pair files{access.settled, access.pending};
-    if (access.settled.settings.empty() || files == stored_files_ || is_storing_files_) return;
     is_storing_files_ = true;
     run_on_lane(
         lane::bulk,

@@ -163,7 +163,7 @@ void validate_nodes(const toml_reader& file, const config& parsed) {
 }
 
 config read_file(const toml_reader& root, const std::string& file,
-                 const understudy::local_nodes& own = {}) {
+                 const understudy::local_nodes& own) {
   const auto from = root.with_variables();
   from.allow_only({"cluster", "vip", "server", "hook", "node"});
   config parsed;
@@ -185,13 +185,12 @@ config read_file(const toml_reader& root, const std::string& file,
 }  // namespace
 
 understudy::result<config> parse(std::string_view text, const std::string& file) {
-  return understudy::toml_document{text, file}.read(
-      [&](const toml_reader& from) { return read_file(from, file); });
+  return load(understudy::toml_document{text, file});
 }
 
-understudy::result<config> load(const std::string& file, const understudy::local_nodes& own) {
-  return understudy::toml_document{file}.read(
-      [&](const toml_reader& from) { return read_file(from, file, own); });
+understudy::result<config> load(const understudy::toml_document& file,
+                                const understudy::local_nodes& own) {
+  return file.read([&](const toml_reader& from) { return read_file(from, file.file(), own); });
 }
 
 understudy::cluster_layout layout_of(const config& settings) {

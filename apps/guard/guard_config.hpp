@@ -54,7 +54,8 @@ struct config {
   std::map<std::string, node_settings> nodes;  ///< Keyed by node name.
 };
 
-understudy::result<config> load(const std::string& file, const understudy::local_nodes& own = {});
+understudy::result<config> load(const understudy::toml_document& file,
+                                const understudy::local_nodes& own = {});
 understudy::result<config> parse(std::string_view text, const std::string& file);
 /// Returns the nodes and the group of `settings`, from which the verdict is derived.
 understudy::cluster_layout layout_of(const config& settings);

@@ -10,6 +10,7 @@ namespace {
 
 using understudy::command_parser;
 using understudy::local_nodes;
+using understudy::toml_document;
 using settings_action = std::function<int(const guard::config& settings)>;
 
 struct cli_options {
@@ -22,17 +23,18 @@ struct cli_options {
 };
 
 /// Reads the file, and returns the exit code of `action`. The file must be complete for `own`.
-int with_settings(const command_parser& parser, const local_nodes& own,
+int with_settings(const toml_document& file, const local_nodes& own,
                   const settings_action& action) {
-  const auto settings = guard::load(parser.config_file(), own);
+  const auto settings = guard::load(file, own);
   if (!settings) return understudy::usage_error(settings.error().text);
   return action(*settings);
 }
 
 /// Sets the handler of a command that runs none of the nodes of the file.
 void set_action(command_parser& parser, const CLI::App* command, const settings_action& action) {
-  parser.set_handler(command,
-                     [&parser, action] { return with_settings(parser, local_nodes{""}, action); });
+  parser.set_handler(command, [&parser, action] {
+    return with_settings(toml_document{parser.config_file()}, local_nodes{""}, action);
+  });
 }
 
 void add_run(command_parser& parser, understudy::run_options& options) {
@@ -41,10 +43,10 @@ void add_run(command_parser& parser, understudy::run_options& options) {
       ->required();
   parser.set_handler(parser.find_command("run"), [&] {
     options.log = parser.logging(understudy::severity::info);
-    const auto kept = understudy::check_former_paths(
-        understudy::toml_document{parser.config_file()}, {options.node});
+    const toml_document file{parser.config_file()};
+    const auto kept = understudy::check_former_paths(file, {options.node});
     if (!kept) return understudy::usage_error(kept.error().text);
-    return with_settings(parser, local_nodes{options.node}, [&](const guard::config& settings) {
+    return with_settings(file, local_nodes{options.node}, [&](const guard::config& settings) {
       return guard::run(settings, options);
     });
   });
@@ -80,13 +82,14 @@ void add_takeover(command_parser& parser, cli_options& cli) {
 void add_check(command_parser& parser) {
   auto* command = parser.add_command("check", "Validate the configuration and print a summary");
   parser.set_handler(command, [&parser] {
-    return with_settings(parser, local_nodes{}, guard::print_config_summary);
+    return with_settings(toml_document{parser.config_file()}, local_nodes{},
+                         guard::print_config_summary);
   });
 }
 
 void add_certs(command_parser& parser) {
   const auto load_cluster = [&parser]() -> understudy::result<understudy::cluster_config> {
-    const auto loaded = guard::load(parser.config_file(), local_nodes{""});
+    const auto loaded = guard::load(toml_document{parser.config_file()}, local_nodes{""});
     if (!loaded) return loaded.error();
     return (*loaded).cluster;
   };
@@ -97,13 +100,14 @@ void add_certs(command_parser& parser) {
 void add_users(command_parser& parser, understudy::users_options& options) {
   parser.set_handler(understudy::add_users_command(parser, options), [&] {
     if (!options.file.empty()) return understudy::run_users_command(options);
-    return with_settings(parser, local_nodes{""}, [&](const guard::config& settings) {
-      options.file = settings.cluster.users;
-      if (options.file.empty())
-        return understudy::usage_error(parser.config_file() +
-                                       ": cluster.users: missing; set this key, or pass --file");
-      return understudy::run_users_command(options);
-    });
+    return with_settings(
+        toml_document{parser.config_file()}, local_nodes{""}, [&](const guard::config& settings) {
+          options.file = settings.cluster.users;
+          if (options.file.empty())
+            return understudy::usage_error(
+                parser.config_file() + ": cluster.users: missing; set this key, or pass --file");
+          return understudy::run_users_command(options);
+        });
   });
 }
 

@@ -3,13 +3,11 @@
 #include "actors/entity/entity_host.hpp"
 #include "actors/node/stored_keys.hpp"
 #include "runtime/core/records/key_hash.hpp"
-#include "runtime/node/cluster/cluster_identity.hpp"
+#include "runtime/node/cluster/node_files.hpp"
 #include "runtime/node/crashes/work_scope.hpp"
 #include "runtime/node/settings/node_settings.hpp"
-#include "runtime/ports/whole_file.hpp"
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/service/import_records.hpp"
-#include "runtime/storage/log/segment_files.hpp"
 
 #include <fmt/format.h>
 
@@ -18,11 +16,6 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t checked_file_bytes_max = 1u << 20;
-
-/// Returns the path of the file with a line "SERVICE BUILD" for each service that has passed.
-std::string checked_file_path() {
-  return std::string{cluster_id_directory} + "/PARTITIONING";
-}
 
 /// Returns an id of the program that is the same on all nodes of a release.
 std::string build_id_of(const app& application, const node_context& node) {
@@ -109,7 +102,7 @@ bool accepts_loss(const node_context& node, const std::string& id) {
 result<key_checks> validate_partitioning(const app& application, const cluster_config& config,
                                          const node_context& node) {
   auto& storage = *node.ports.disk;
-  const auto stored = read_whole_file(storage, checked_file_path(), checked_file_bytes_max);
+  const auto stored = read_whole_file(storage, node_file::partitioning, checked_file_bytes_max);
   const auto before = stored ? *stored : std::string{};
   const auto build = build_id_of(application, node);
 
@@ -137,8 +130,7 @@ result<key_checks> validate_partitioning(const app& application, const cluster_c
   }
 
   // A node that cannot write must still start. It then repeats the check at its next start.
-  if (checked != before && make_log_directory(storage, cluster_id_directory))
-    (void)replace_file(storage, checked_file_path(), checked);
+  if (checked != before) (void)node_file::store(storage, node_file::partitioning, checked);
   return remaining;
 }
 

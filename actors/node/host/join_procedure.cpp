@@ -6,7 +6,7 @@
 // 3. join_through() previews the cluster's settings, checks that the node could start with them,
 //    has the cluster add the node, and stores the result in the data directory.
 //
-// A crash at any point is harmless. The next process finds the key in `join_key_file`, and the
+// A crash at any point is harmless. The next process finds the key in node_file::join_key, and the
 // controller recognizes the repeated join by the attempt's id.
 
 #include "actors/node/host/join_procedure.hpp"
@@ -25,11 +25,10 @@
 #include "runtime/live/net/tls/certificate_authority.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
 #include "runtime/node/cluster/join_token.hpp"
+#include "runtime/node/cluster/node_files.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/limits/disk_limit.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
-#include "runtime/ports/whole_file.hpp"
-#include "runtime/storage/log/segment_files.hpp"
 
 #include <fmt/format.h>
 
@@ -39,16 +38,6 @@
 namespace understudy {
 
 namespace {
-
-/// Holds the private key of an unfinished join, which identifies the attempt. The file is in the
-/// directory of the cluster id, because anything else would keep the node from claiming the data
-/// directory as an empty one.
-const auto& join_key_file = *new std::string{std::string{cluster_id_directory} + "/JOINING"};
-
-bool is_existing_file(const std::string& path) {
-  std::error_code ignored;
-  return std::filesystem::exists(path, ignored);
-}
 
 /// Returns the token from the file or else from the environment, or nullopt if neither is given.
 result<std::optional<token_parts>> read_join_token(const join_options& options) {
@@ -128,11 +117,10 @@ class join_procedure {
   /// Reads the key of an unfinished join, or else generates a key and stores it.
   status load_key() {
     constexpr std::size_t key_bytes_max = 4096;
-    auto key = read_whole_file(storage_, join_key_file, key_bytes_max);
+    auto key = read_whole_file(storage_, node_file::join_key, key_bytes_max);
     if (!key && key.error().code == errc::not_found) {
       key = generate_private_key();
-      auto stored = key ? make_log_directory(storage_, cluster_id_directory) : key.error();
-      if (stored) stored = replace_file(storage_, join_key_file, *key);
+      const auto stored = key ? node_file::store(storage_, node_file::join_key, *key) : key.error();
       if (!stored) return stored;
     }
     if (!key) return key.error();
@@ -146,7 +134,8 @@ class join_procedure {
       return failure{errc::invalid_config, "the join token belongs to cluster " + token.cluster +
                                                ", not " + own_.cluster +
                                                "; correct the name, or use another token"};
-    const auto signing_request = make_signing_request({storage_.real_path(join_key_file), key_});
+    const auto signing_request =
+        make_signing_request({storage_.real_path(node_file::join_key), key_});
     if (!signing_request) return signing_request.error();
     own_.keys.try_emplace("tls", token_directory);
     request_.cluster = token.cluster;
@@ -220,7 +209,7 @@ class join_procedure {
     if (stored && !request_.token_secret.empty())
       stored = install_certificate(node.tls, (*joined).certificates, key_);
     if (stored) stored = store_membership(storage_, node.name, *joined);
-    if (stored) stored = storage_.remove(join_key_file);
+    if (stored) stored = storage_.remove(node_file::join_key);
     if (!stored) return stored.error();
     return start_.configure(own_, (*joined).view, /*is_view_stored=*/true, &storage_);
   }
@@ -269,10 +258,12 @@ result<cluster_config> join_cluster(const std::string& name, const join_options&
   // A directory with a view has joined before, and simply starts.
   const auto token_directory = node->data + "/tls";
   const auto view = load_view(**storage);
-  if (view && is_existing_file(token_directory)) own->keys.try_emplace("tls", token_directory);
-  if (view)
+  if (view) {
+    if (std::error_code ignored; std::filesystem::exists(token_directory, ignored))
+      own->keys.try_emplace("tls", token_directory);
     return start.configure(*own, current_view(**storage, *view, *own), /*is_view_stored=*/true,
                            (*storage).get());
+  }
   if (view.error().code != errc::not_found)
     return failure{view.error().code,
                    node->data + ": " + view.error().text + "; copy this file from another node"};

@@ -9,6 +9,7 @@
 #include "runtime/config_file/config_origin.hpp"
 #include "runtime/core/records/key_hash.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/node_files.hpp"
 #include "runtime/storage/snapshot/snapshot_files.hpp"
 
 namespace understudy {
@@ -43,8 +44,8 @@ std::vector<std::string> keep_records_in_rocksdb(disk& storage, cluster_config& 
 }
 
 void read_directory_facts(disk& storage, metadata::start_facts& facts) {
-  facts.pending_files = load_pending_files(storage);
-  facts.settled_files = load_settled_files(storage);
+  facts.pending_files = load_access_texts(storage, node_file::pending).value_or(access_texts{});
+  facts.settled_files = load_access_texts(storage, node_file::settled);
   if (const auto* known = facts.view->find(node_id_of(facts.own.name)))
     facts.is_directory_replaced = has_replaced_directory(*known, load_directory_id(storage));
   facts.last_good = load_last_good_settings(storage);

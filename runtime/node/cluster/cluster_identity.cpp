@@ -1,18 +1,11 @@
 #include "runtime/node/cluster/cluster_identity.hpp"
 
+#include "runtime/node/cluster/node_files.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
-#include "runtime/storage/log/segment_files.hpp"
-#include "runtime/storage/manifest.hpp"
 
 #include <fmt/format.h>
 
 namespace understudy {
-
-namespace {
-
-constexpr const char* origin_path = "cluster_id/ORIGIN";
-
-}  // namespace
 
 directory_origin cluster_identity::origin() const {
   std::lock_guard lock{mutex_};
@@ -48,19 +41,17 @@ std::string cluster_identity::foreign_reason(node_id node, time_point now) const
 }
 
 cluster_id load_cluster_id(disk& storage) {
-  auto stored =
-      read_manifest(storage, manifest_path(cluster_id_directory), message::Manifest::CLUSTER_ID);
+  auto stored = read_manifest(storage, node_file::cluster_id, message::Manifest::CLUSTER_ID);
   return stored ? cluster_id{stored->content.getClusterId()} : cluster_id{};
 }
 
 status store_cluster_id(disk& storage, cluster_id id) {
-  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
-  return write_manifest(storage, manifest_path(cluster_id_directory),
-                        [id](auto content) { content.setClusterId(id.value); });
+  return node_file::store(storage, node_file::cluster_id,
+                          [id](auto content) { content.setClusterId(id.value); });
 }
 
 directory_origin load_origin(disk& storage) {
-  auto stored = read_manifest(storage, origin_path, message::Manifest::ORIGIN);
+  auto stored = read_manifest(storage, node_file::origin, message::Manifest::ORIGIN);
   if (!stored) return {};
   const auto from = stored->content.getOrigin();
   return {{from.getProposedId()},
@@ -69,14 +60,14 @@ directory_origin load_origin(disk& storage) {
 }
 
 status store_origin(disk& storage, cluster_identity& identity, const directory_origin& origin) {
-  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
-  auto stored = write_manifest(storage, origin_path, [&](message::Manifest::Builder content) {
-    const auto& [id, nodes, groups] = origin;
-    auto to = content.initOrigin();
-    to.setProposedId(id.value);
-    write_names(nodes, to.initProposedNodes(static_cast<unsigned>(nodes.size())));
-    write_names(groups, to.initFoundGroups(static_cast<unsigned>(groups.size())));
-  });
+  auto stored =
+      node_file::store(storage, node_file::origin, [&](message::Manifest::Builder content) {
+        const auto& [id, nodes, groups] = origin;
+        auto to = content.initOrigin();
+        to.setProposedId(id.value);
+        write_names(nodes, to.initProposedNodes(static_cast<unsigned>(nodes.size())));
+        write_names(groups, to.initFoundGroups(static_cast<unsigned>(groups.size())));
+      });
   if (stored) identity.set_origin(origin);
   return stored;
 }

@@ -29,9 +29,6 @@
 
 namespace understudy {
 
-/// The directory of the cluster id within a data directory.
-inline constexpr const char* cluster_id_directory = "cluster_id";
-
 /// How long a contact with a foreign node is reported. A running foreign node reconnects at least
 /// once per second.
 inline constexpr std::chrono::seconds foreign_contact_ttl{10};

@@ -1,32 +1,17 @@
 #include "runtime/node/cluster/distrusted_addresses.hpp"
 
 #include "runtime/config_file/config_origin.hpp"
-#include "runtime/node/cluster/cluster_identity.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/node_files.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
-#include "runtime/storage/log/segment_files.hpp"
-#include "runtime/storage/manifest.hpp"
 
 #include <algorithm>
 
 namespace understudy {
 
-namespace {
-
-constexpr const char* distrusted_path = "cluster_id/DISTRUSTED";
-
-status store_distrusted_addresses(disk& storage, const std::vector<std::string>& addresses) {
-  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
-  return write_manifest(storage, distrusted_path, [&](message::Manifest::Builder content) {
-    write_names(addresses,
-                content.initDistrustedAddresses(static_cast<unsigned>(addresses.size())));
-  });
-}
-
-}  // namespace
-
 std::set<std::string> load_distrusted_addresses(disk& storage) {
-  auto stored = read_manifest(storage, distrusted_path, message::Manifest::DISTRUSTED_ADDRESSES);
+  auto stored =
+      read_manifest(storage, node_file::distrusted, message::Manifest::DISTRUSTED_ADDRESSES);
   if (!stored) return {};
   const auto addresses = read_names(stored->content.getDistrustedAddresses());
   return {addresses.begin(), addresses.end()};
@@ -91,7 +76,9 @@ status distrusted_addresses::follow(disk& storage, const cluster_view& view) {
   has_unstored_ = false;
   const std::vector<std::string> all{addresses_.begin(), addresses_.end()};
   lock.unlock();
-  const auto stored = store_distrusted_addresses(storage, all);
+  const auto stored = node_file::store(storage, node_file::distrusted, [&all](auto content) {
+    write_names(all, content.initDistrustedAddresses(static_cast<unsigned>(all.size())));
+  });
   lock.lock();
   if (!stored) has_unstored_ = true;
   return stored;

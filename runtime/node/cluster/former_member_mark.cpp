@@ -1,9 +1,6 @@
 #include "runtime/node/cluster/former_member_mark.hpp"
 
-#include "runtime/node/cluster/cluster_identity.hpp"
-#include "runtime/ports/whole_file.hpp"
-#include "runtime/storage/log/segment_files.hpp"
-#include "runtime/storage/manifest.hpp"
+#include "runtime/node/cluster/node_files.hpp"
 
 #include <algorithm>
 
@@ -12,14 +9,6 @@ namespace understudy {
 namespace {
 
 constexpr std::size_t mark_bytes_max = 4096;
-
-std::string former_member_file() {
-  return std::string{cluster_id_directory} + "/FORMER_MEMBER";
-}
-
-std::string directory_id_file() {
-  return std::string{cluster_id_directory} + "/DIRECTORY";
-}
 
 /// The random half of an id has an upper and a lower part of this many bits. A copy of a directory
 /// takes the lower part of its original as its upper part, and so can be recognized.
@@ -61,28 +50,26 @@ bool has_replaced_directory(const peer& node, std::uint64_t id) {
 }
 
 std::uint64_t load_directory_id(disk& storage) {
-  auto stored = read_manifest(storage, directory_id_file(), message::Manifest::DIRECTORY_ID);
+  auto stored = read_manifest(storage, node_file::directory_id, message::Manifest::DIRECTORY_ID);
   return stored ? stored->content.getDirectoryId() : 0;
 }
 
 bool is_copied_directory(disk& storage) {
-  auto stored = read_manifest(storage, directory_id_file(), message::Manifest::DIRECTORY_ID);
+  auto stored = read_manifest(storage, node_file::directory_id, message::Manifest::DIRECTORY_ID);
   return stored && stored->is_copy;
 }
 
 result<std::uint64_t> renew_directory_id(disk& storage, std::uint64_t previous,
                                          std::uint64_t random) {
   const auto id = ((directory_generation(previous) + 1) << 32) | static_cast<std::uint32_t>(random);
-  auto stored = make_log_directory(storage, cluster_id_directory);
-  if (stored)
-    stored = write_manifest(storage, directory_id_file(),
-                            [id](auto content) { content.setDirectoryId(id); });
+  const auto stored = node_file::store(storage, node_file::directory_id,
+                                       [id](auto content) { content.setDirectoryId(id); });
   if (!stored) return stored.error();
   return id;
 }
 
 std::uint64_t open_directory_id(disk& storage, random_source& random) {
-  auto stored = read_manifest(storage, directory_id_file(), message::Manifest::DIRECTORY_ID);
+  auto stored = read_manifest(storage, node_file::directory_id, message::Manifest::DIRECTORY_ID);
   if (!stored) return 0;
   // A node with a full disk must still start, so a failure only keeps the original's id.
   if (stored->is_copy) {
@@ -109,12 +96,11 @@ std::string former_member_text(const std::string& node, exclusion what) {
 }
 
 status mark_former_member(disk& storage, const std::string& text) {
-  if (auto created = make_log_directory(storage, cluster_id_directory); !created) return created;
-  return replace_file(storage, former_member_file(), text);
+  return node_file::store(storage, node_file::former_member, text);
 }
 
 status check_membership(disk& storage) {
-  auto text = read_whole_file(storage, former_member_file(), mark_bytes_max);
+  auto text = read_whole_file(storage, node_file::former_member, mark_bytes_max);
   if (text) return failure{errc::wrong_owner, std::move(*text)};
   return text.error().code == errc::not_found ? status{done{}} : text.error();
 }

@@ -34,16 +34,12 @@ struct start_record {
 std::optional<start_record> load_start_record(disk& storage);
 status store_start_record(disk& storage, const start_record& record);
 
+/// Reads node_file::last_good, settled or pending. Returns nullopt if that is missing or damaged.
+/// These files have the format of a view, for the sake of its checksum.
+std::optional<access_texts> load_access_texts(disk& storage, const std::string& path);
+/// Writes nothing unless the texts have changed.
+status store_access_texts(disk& storage, const std::string& path, const access_texts& texts);
 /// Returns the settings of the last start that has succeeded, which may be empty.
 shared_settings load_last_good_settings(disk& storage);
-/// Writes nothing unless they have changed.
-status store_last_good_settings(disk& storage, const shared_settings& settings);
-
-/// Returns edited_access::settled of the node's last run, or nullopt if that is missing or damaged.
-std::optional<access_texts> load_settled_files(disk& storage);
-/// Likewise for edited_access::pending, but returns empty texts in place of nullopt.
-access_texts load_pending_files(disk& storage);
-/// Stores those of the two that have changed.
-status store_file_states(disk& storage, const access_texts& settled, const access_texts& pending);
 
 }  // namespace understudy

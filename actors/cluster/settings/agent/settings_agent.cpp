@@ -19,6 +19,7 @@
 #include "actors/cluster/settings/shared_changes.hpp"
 #include "actors/replication/replica/replica_interface.hpp"
 #include "runtime/config_file/config_origin.hpp"
+#include "runtime/node/cluster/node_files.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/notices.hpp"
 #include "runtime/node/settings/node_settings.hpp"
@@ -226,7 +227,7 @@ class settings_agent final : public node_actor {
     run_on_lane(
         lane::bulk,
         [disk = node().ports.disk, good = origin_of(settings().started()).settings] {
-          return store_last_good_settings(*disk, good);
+          return store_access_texts(*disk, node_file::last_good, {good});
         },
         [](const status&) {});
   }
@@ -466,7 +467,8 @@ class settings_agent final : public node_actor {
     run_on_lane(
         lane::bulk,
         [disk = node().ports.disk, files] {
-          return store_file_states(*disk, files.first, files.second);
+          const auto stored = store_access_texts(*disk, node_file::pending, files.second);
+          return stored ? store_access_texts(*disk, node_file::settled, files.first) : stored;
         },
         [this, files](const status& stored) {
           is_storing_files_ = false;

@@ -1,4 +1,4 @@
-// find_view_of(), near the end of the file, looks for the cluster of the nodes of a file:
+// configure_from_file(), near the end of the file, looks for the cluster of the nodes of a file:
 //
 // 1. It takes the newest *view* in the data directories of the local nodes. The view is the
 //    cluster's committed state, and includes the settings. An offline repair overrides them.
@@ -46,20 +46,13 @@ std::optional<join_request> member_request(const own_settings& own) {
   return request;
 }
 
-/// Returns the committed view in the directory `data`, or nullopt. The start of the node reports a
-/// directory that is damaged or belongs to another node.
-std::optional<cluster_view> stored_view_of(const own_settings& own, const std::string& data,
-                                           bool asks_peers) {
+/// Returns the committed view in the directory `data` with its offline repair, or nullopt. The
+/// start of the node reports a directory that is damaged or belongs to another node.
+std::optional<cluster_view> stored_view_of(const own_settings& own, const std::string& data) {
   const auto existing = live_disk::open_read_only(data);
   if (!existing || !check_claimable(**existing, own.cluster, own.name)) return std::nullopt;
   const auto stored = load_view(**existing);
   if (!stored) return std::nullopt;
-
-  // Ask the peers for a newer view. Storing that view needs the directory's lock. If another
-  // process has the lock, the stored view must do.
-  if (asks_peers && check_membership(**existing))
-    if (const auto locked = live_disk::open_directory(data))
-      return current_view(**locked, *stored, own);
   return load_repair(**existing).applied_to(*stored);
 }
 
@@ -209,21 +202,18 @@ struct file_findings {
   /// effect. A node with a stored view tolerates an invalid file.
   result<cluster_config> listed;
   std::vector<own_settings> members = {};
-  std::string first_directory = {};  ///< The data directory of the first of `members`.
-  std::optional<cluster_view> view = {};
-  bool is_view_stored = false;
+  std::string first_directory = {};       ///< The data directory of the first of `members`.
+  std::optional<cluster_view> view = {};  ///< The newest in their data directories.
 };
 
-/// With `asks_peers`, a single local node also asks the other nodes for the newest view.
 file_findings find_view_of(const toml_document& file, const config_schema& language,
-                           const local_nodes& local, bool asks_peers) {
+                           const local_nodes& local) {
   file_findings found{
       load_config(file, without_own_tables(language), local, file_purpose::running)};
   std::vector<std::string> names;
   if (local.only) names = {*local.only};
   if (!local.only && found.listed)
     for (const auto& each : found.listed->nodes) names.push_back(each.name);
-  asks_peers = asks_peers && local.only;
 
   for (const auto& name : names) {
     auto own = complete_from_file({name}, file, language);
@@ -235,12 +225,9 @@ file_findings find_view_of(const toml_document& file, const config_schema& langu
     }
     if (found.members.empty()) found.first_directory = node->data;
     found.members.push_back(*own);
-    auto view = stored_view_of(*own, node->data, asks_peers);
+    auto view = stored_view_of(*own, node->data);
     if (view && (!found.view || view->version > found.view->version)) found.view = std::move(view);
   }
-  found.is_view_stored = found.view.has_value();
-  if (!found.view && asks_peers && found.listed && !found.members.empty())
-    found.view = view_from_peers(found.members.front(), *found.listed);
   return found;
 }
 
@@ -290,7 +277,10 @@ result<cluster_config> configure_from_file(const std::string& path, node_start& 
                                            const local_nodes& local, const warning_sink& warn) {
   const toml_document file{path};
   if (const auto kept = check_former_paths(file, local); !kept) return kept.error();
-  const auto found = find_view_of(file, start.language(), local, /*asks_peers=*/true);
+  auto found = find_view_of(file, start.language(), local);
+  const bool is_view_stored = found.view.has_value();
+  if (!is_view_stored && local.only && found.listed && !found.members.empty())
+    found.view = view_from_peers(found.members.front(), *found.listed);
   if (!found.view) {
     auto seed = load_seed(file, start.language(), local);
     if (seed) start.plan_seed(*seed);
@@ -300,7 +290,10 @@ result<cluster_config> configure_from_file(const std::string& path, node_start& 
   // The nodes of one process share their settings, so the first decides for all.
   const auto& own = found.members.front();
   const auto storage = open_own_directory(own, found.first_directory);
-  auto config = start.configure(own, *found.view, found.is_view_stored, storage.get());
+  // Storing a newer view needs the directory's lock. Without it, the stored view must do.
+  if (is_view_stored && local.only && storage && check_membership(*storage))
+    found.view = current_view(*storage, *found.view, own);
+  auto config = start.configure(own, *found.view, is_view_stored, storage.get());
   if (!config) return config;
   return add_nodes_of_file(std::move(*config), found, start.language(), warn);
 }
@@ -309,7 +302,7 @@ result<cluster_config> configure_launcher(const std::string& path, const node_st
                                           const local_nodes& local, const warning_sink& warn) {
   const toml_document file{path};
   if (const auto kept = check_former_paths(file, local); !kept) return kept.error();
-  const auto found = find_view_of(file, start.language(), local, /*asks_peers=*/false);
+  const auto found = find_view_of(file, start.language(), local);
   if (!found.view) return load_seed(file, start.language(), local);
   if (const auto compatible = start.check_stored_types(*found.view); !compatible)
     return compatible.error();

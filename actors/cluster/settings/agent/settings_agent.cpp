@@ -110,6 +110,12 @@ class settings_agent final : public node_actor {
     node().ports.log->write(severity::event, node().name + " " + text);
   }
 
+  void start_again(const std::string& purpose) {
+    is_restarting_ = true;
+    report("starts again " + purpose);
+    settings().start_again();
+  }
+
   void report_plan() const {
     if (plan().knows_cluster && plan().source == settings_source::file)
       report("has started with the settings of " + plan().file.path);
@@ -199,7 +205,8 @@ class settings_agent final : public node_actor {
 
   void on_record_stored(const start_record& record, const status& stored) {
     if (stored) stored_record_ = record;
-    if (stored && !record.error.empty() && should_fall_back()) return fall_back();
+    if (stored && !record.error.empty() && should_fall_back())
+      return start_again("with its other source of settings");
 
     // A full disk must not keep the node unready, so a failure only delays the next attempt.
     settings().is_recording_start = false;
@@ -214,12 +221,6 @@ class settings_agent final : public node_actor {
   bool should_fall_back() const {
     const bool has_failed = progress_.state == start_progress::phase::failing;
     return has_failed && plan().has_new_settings && plan().has_other_source && !plan().failed_start;
-  }
-
-  void fall_back() {
-    is_restarting_ = true;
-    report("starts again with its other source of settings");
-    settings().start_again();
   }
 
   void store_settings_as_good() {
@@ -289,7 +290,8 @@ class settings_agent final : public node_actor {
     // The cluster counts on a node that has settled, so it waits for its turn to restart.
     const auto retry_rounds = plan_retry(step);
     if (step != file_action::restart && !retry_rounds) restart_wanted_since_.reset();
-    if (retry_rounds && has_turn_to_restart(view, *retry_rounds)) return retry_failed_settings();
+    if (retry_rounds && has_turn_to_restart(view, *retry_rounds))
+      return start_again("with the settings that have failed, because the cause may have passed");
     if (step == file_action::restart && has_settled_ && !has_turn_to_restart(view, /*rounds=*/0))
       step = file_action::none;
     settings().step = step;
@@ -299,7 +301,7 @@ class settings_agent final : public node_actor {
       case file_action::await_start: return await_start(view);
       case file_action::commit:
       case file_action::record: return submit_file(view, step);
-      case file_action::restart: return start_again();
+      case file_action::restart: return restart_for_settings();
       case file_action::report_refusal: return refuse_file(view, describe_refusal());
       case file_action::report_fallback: return report_fallback(view);
       case file_action::none:
@@ -318,12 +320,6 @@ class settings_agent final : public node_actor {
     return rounds_before_retry({.was_abandoned = plan().failed_start->is_abandoned,
                                 .has_failed_too = has_actor_failed_,
                                 .earlier_fallbacks = plan().record.fallbacks});
-  }
-
-  void retry_failed_settings() {
-    is_restarting_ = true;
-    report("starts again with the settings that have failed, because the cause may have passed");
-    settings().start_again();
   }
 
   void report_fallback(const cluster_view& view) {
@@ -412,13 +408,11 @@ class settings_agent final : public node_actor {
                               static_cast<std::size_t>(position), view.nodes.size());
   }
 
-  void start_again() {
-    is_restarting_ = true;
+  void restart_for_settings() {
     const auto& keys =
         facts_.equals_stored_settings ? settings().current()->restart_keys : differing_keys_;
     stay_unready(findings::restart_needed({node().name}, join_names(keys), /*further_keys=*/0));
-    report("starts again for the changed setting " + join_names(keys));
-    settings().start_again();
+    start_again("for the changed setting " + join_names(keys));
   }
 
   void come_to_rest() {

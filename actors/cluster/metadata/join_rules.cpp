@@ -23,6 +23,7 @@
 #include "runtime/core/users/user_table.hpp"
 #include "runtime/live/net/tls/certificate_authority.hpp"
 #include "runtime/node/cluster/join_token.hpp"
+#include "runtime/node/cluster/node_contact.hpp"
 #include "runtime/node/cluster/priorities.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 
@@ -337,19 +338,9 @@ status update_node(cluster_metadata& state, message::ClusterNode::Reader node,
                           " can change its own entry in the cluster view");
   // Two nodes may have swapped their addresses, so the address of another node is no conflict.
 
-  // This command cannot change what the controller has recorded about the node.
-  next.membership = known->membership;
-  next.key_hash = known->key_hash;
-  next.missing_groups = known->missing_groups;
-  next.is_witness = known->is_witness;
-  next.joined_at = known->joined_at;
-  next.directory_id = known->directory_id;
-  next.file_hash = known->file_hash;
-  next.keeps_writes = known->keeps_writes;
-  next.certified_hosts = known->certified_hosts;
-  if (next.is_witness) next.host.clear();
+  const auto sent_keys = next.file_keys;
+  next = with_recorded_fields(next, *known);
   // The sender's current key is the last one. Its earlier keys stay valid until its removal.
-  const auto sent_keys = std::exchange(next.file_keys, known->file_keys);
   if (!sent_keys.empty() && std::ranges::count(next.file_keys, sent_keys.back()) == 0)
     next.file_keys.push_back(sent_keys.back());
   // The list is bounded. The oldest key leaves it, and is revoked.

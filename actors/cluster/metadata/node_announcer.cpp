@@ -146,19 +146,7 @@ class node_announcer final : public node_actor {
 
   /// Sends `updateNode` if the node's entry in the view, `known`, differs from its configuration.
   void announce_node(const cluster_view& view, const peer& known) {
-    // Take over the fields that the cluster maintains, so that only those of the file can differ.
-    auto own = configured_peer(local_);
-    own.membership = known.membership;
-    own.key_hash = known.key_hash;
-    own.missing_groups = known.missing_groups;
-    own.is_witness = known.is_witness;
-    own.certified_hosts = known.certified_hosts;
-    own.file_keys = known.file_keys;
-    own.joined_at = known.joined_at;
-    own.directory_id = known.directory_id;
-    own.file_hash = known.file_hash;
-    own.keeps_writes = known.keeps_writes;
-    if (own.is_witness) own.host.clear();
+    auto own = with_recorded_fields(configured_peer(local_), known);
     // The next start recognizes by the entry that the file opens a port (start_rules.cpp).
     if (node().access.settings->is_restricted_by_file()) {
       own.admin = known.admin;

@@ -21,6 +21,21 @@ peer configured_peer(const node_config& node) {
           .frontends = std::move(frontends)};
 }
 
+peer with_recorded_fields(peer configured, const peer& known) {
+  configured.membership = known.membership;
+  configured.key_hash = known.key_hash;
+  configured.missing_groups = known.missing_groups;
+  configured.is_witness = known.is_witness;
+  configured.certified_hosts = known.certified_hosts;
+  configured.file_keys = known.file_keys;
+  configured.joined_at = known.joined_at;
+  configured.directory_id = known.directory_id;
+  configured.file_hash = known.file_hash;
+  configured.keeps_writes = known.keeps_writes;
+  if (configured.is_witness) configured.host.clear();
+  return configured;
+}
+
 node_config contact_of(const peer& node) {
   node_config contact;
   contact.name = node.name;

@@ -12,6 +12,10 @@ namespace understudy {
 /// Returns the entry of `node` in a cluster view.
 peer configured_peer(const node_config& node);
 
+/// Returns the `configured` entry with the fields of `known` that the controller maintains, and
+/// that no node can change by its file.
+peer with_recorded_fields(peer configured, const peer& known);
+
 /// Returns the name, the addresses, the frontends and the certificate name of a node of the view.
 node_config contact_of(const peer& node);
 

@@ -439,9 +439,7 @@ void check_anonymous_access(const toml_reader& file, const cluster_config& confi
 
   // Without any of these keys, everybody may do anything, which is safe only on loopback.
   for (const auto& node : config.nodes) {
-    auto ports = node.frontends;
-    if (node.admin.port != 0) ports["admin"] = node.admin;
-    for (const auto& [key, address] : ports)
+    for (const auto& [key, address] : client_ports(node))
       if (!address.is_loopback() && std::ranges::count(public_keys, key) == 0)
         from.fail("users",
                   "missing, but anybody who reaches " + to_string(address) +

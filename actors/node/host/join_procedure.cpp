@@ -162,9 +162,7 @@ class join_procedure {
                 "\", but this program does not; run the same program as the other nodes"};
 
     // Try each port. A host name may yet come to resolve, so its error allows another attempt.
-    auto listeners = node.frontends;
-    if (node.admin.port != 0) listeners["admin"] = node.admin;
-    for (const auto& [key, address] : listeners)
+    for (const auto& [key, address] : client_ports(node))
       if (const auto bound = listen_on_all(address, key); !bound)
         return failure{has_host_name(address) ? errc::unreachable : errc::invalid_config,
                        bound.error().text};

@@ -69,12 +69,9 @@ std::optional<cluster_view> view_from_peers(const own_settings& own, const clust
 
 /// Returns true if a client port of `node` accepts connections to the virtual `address`.
 bool listens_at(const node_config& node, const ip_prefix& address) {
-  const auto accepts = [&](const endpoint& each) {
-    return each.host == "::" || (each.host == "0.0.0.0" && !address.v6);
-  };
-  return (node.admin.port != 0 && accepts(node.admin)) ||
-         std::ranges::any_of(node.frontends,
-                             [&](const auto& each) { return accepts(each.second); });
+  return std::ranges::any_of(client_ports(node), [&](const auto& port) {
+    return port.second.host == "::" || (port.second.host == "0.0.0.0" && !address.v6);
+  });
 }
 
 /// Checks that the first node of `config` could start. Omits the checks that depend on that node's

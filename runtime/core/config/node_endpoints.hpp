@@ -16,6 +16,13 @@ inline bool serves_http(const node_config& node) {
   return node.admin.port != 0 || node.frontends.contains(http_key);
 }
 
+/// Returns the frontends of `node`, and `admin` if it is set, by their keys.
+inline std::map<std::string, endpoint> client_ports(const node_config& node) {
+  auto ports = node.frontends;
+  if (node.admin.port != 0) ports["admin"] = node.admin;
+  return ports;
+}
+
 /// Returns true if the host is 0.0.0.0 or ::, which stand for every address of a machine.
 bool is_wildcard(const endpoint& address);
 /// Returns true if `host` is an IPv4 address, or an IPv6 address without brackets.

@@ -1,6 +1,7 @@
 #include "runtime/node/settings/node_settings.hpp"
 
 #include "runtime/config_file/config_origin.hpp"
+#include "runtime/core/config/node_endpoints.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -10,15 +11,10 @@ namespace understudy {
 namespace {
 
 bool has_port_beyond_loopback(const cluster_config& config) {
-  const auto is_exposed = [](const endpoint& port) {
-    return port.port != 0 && !port.is_loopback();
-  };
-  const auto has_exposed_port = [&](const node_config& node) {
-    return is_exposed(node.admin) || std::ranges::any_of(node.frontends, [&](const auto& each) {
-             return is_exposed(each.second);
-           });
-  };
-  return std::ranges::any_of(config.nodes, has_exposed_port);
+  for (const auto& node : config.nodes)
+    for (const auto& [key, address] : client_ports(node))
+      if (!address.is_loopback()) return true;
+  return false;
 }
 
 bool has_plain_port_beyond_loopback(const cluster_config& config) {

@@ -3,6 +3,7 @@
 #include "runtime/config_file/common_tables.hpp"
 #include "runtime/config_file/group_tables.hpp"
 #include "runtime/config_file/node_validator.hpp"
+#include "runtime/config_file/setting_values.hpp"
 #include "runtime/core/config/address_config.hpp"
 #include "runtime/core/config/file_paths.hpp"
 #include "runtime/core/config/toml_file.hpp"
@@ -86,9 +87,7 @@ void read_servers(const toml_reader& file, config& out) {
   for (const auto& [name, from] : file.tables_of("server")) {
     from.allow_only({"address", "check"});
     understudy::check_config fallback;
-    if (from.has("address"))
-      fallback.probe.address =
-          understudy::read_endpoint(from.location("address"), from.string("address"));
+    if (from.has("address")) fallback.probe.address = understudy::read_endpoint_at(from, "address");
     const auto check_table = from.table("check");
     const auto check =
         check_table ? understudy::read_check(*check_table, fallback, out.cluster) : fallback;

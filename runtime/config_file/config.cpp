@@ -406,7 +406,7 @@ cluster_config read_framework_tables(const toml_reader& from, const config_schem
 
 std::string default_profile_of(const toml_reader& file) {
   const auto is_local = [](const toml_reader& node) {
-    return read_endpoint(node.location("address"), node.string("address")).is_loopback();
+    return read_endpoint_at(node, "address").is_loopback();
   };
   try {
     return std::ranges::all_of(file.elements_of("node"), is_local) ? "local" : "lan";

@@ -22,17 +22,6 @@ std::string machine_of(const node_config& node) {
 
 }  // namespace
 
-void check_name(const config_location& place, const std::string& name) {
-  if (!is_valid_node_name(name))
-    place.fail("\"" + name + "\" is not a valid name: use 1 to 63 characters from a-z, 0-9 and -");
-}
-
-endpoint read_endpoint(const config_location& place, const std::string& text) {
-  auto parsed = parse_endpoint(text);
-  if (!parsed) place.fail(parsed.error().text);
-  return *parsed;
-}
-
 void node_validator::add(const toml_reader& from, const node_config& node) {
   // An id is a hash of the name, so two different names can collide.
   auto [it, added] = names_.emplace(node_id_of(node.name), node.name);

@@ -22,12 +22,6 @@ inline constexpr std::uint64_t memory_max_bytes_min = 128u << 20;
 /// Returns true if `name` has 1 to 63 characters from a-z, 0-9 and '-'.
 bool is_valid_node_name(std::string_view name);
 
-/// Checks that a cluster or node name is usable as a DNS label: 1 to 63 characters from a-z, 0-9
-/// and '-'. Reports an error at `place`.
-void check_name(const config_location& place, const std::string& name);
-/// Parses `text` as "host:port". Reports an error at `place`.
-endpoint read_endpoint(const config_location& place, const std::string& text);
-
 class node_validator {
  public:
   /// Creates a validator. `public_keys` lists the configuration keys of the listening endpoints

@@ -27,7 +27,9 @@ std::string read_plain_text(const toml_reader& from, const std::string& key) {
 
 std::string read_valid_name(const toml_reader& from, const std::string& key) {
   auto name = from.string(key);
-  check_name(from.location(key), name);
+  if (!is_valid_node_name(name))
+    from.fail(key,
+              "\"" + name + "\" is not a valid name: use 1 to 63 characters from a-z, 0-9 and -");
   return name;
 }
 
@@ -52,7 +54,9 @@ std::string read_failure_domain(const toml_reader& from, const std::string& key)
 }
 
 endpoint read_endpoint_at(const toml_reader& from, const std::string& key) {
-  return read_endpoint(from.location(key), from.string(key));
+  auto parsed = parse_endpoint(from.string(key));
+  if (!parsed) from.fail(key, parsed.error().text);
+  return *parsed;
 }
 
 std::uint64_t read_memory_limit(const toml_reader& from, const std::string& key) {

@@ -3,6 +3,8 @@
 #include "runtime/core/config/variables.hpp"
 #include "runtime/core/strings.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cmath>
 #include <numeric>
@@ -44,18 +46,6 @@ const char* type_name(const toml::node& node) {
     case toml::node_type::date_time: return "a date with time";
     default: return "nothing";
   }
-}
-
-/// Formats `number` without trailing zeros, for example "1" or "0.5".
-std::string format_number(double number) {
-  auto text = std::to_string(number);
-  text.erase(text.find_last_not_of('0') + 1);
-  if (text.back() == '.') text.pop_back();
-  return text;
-}
-
-std::string range_text(const std::string& low, const std::string& high, const std::string& actual) {
-  return "must be from " + low + " to " + high + ", is " + actual;
 }
 
 /// Parses a whole number with an optional unit. As in Kubernetes, the final B may be omitted.
@@ -243,7 +233,7 @@ std::int64_t toml_reader::integer_or(std::string_view key, std::int64_t low, std
   if (!node->is_integer()) fail_wrong_type(key, *node, "an integer");
   auto value = node->as_integer()->get();
   if (value < low || value > high)
-    fail(key, range_text(std::to_string(low), std::to_string(high), std::to_string(value)));
+    fail(key, fmt::format("must be from {} to {}, is {}", low, high, value));
   return value;
 }
 
@@ -254,7 +244,7 @@ double toml_reader::number_or(std::string_view key, double low, double high,
   if (!node->is_number()) fail_wrong_type(key, *node, "a number");
   auto value = *node->value<double>();
   if (!std::isfinite(value) || value < low || value > high)
-    fail(key, range_text(format_number(low), format_number(high), format_number(value)));
+    fail(key, fmt::format("must be from {} to {}, is {}", low, high, value));
   return value;
 }
 

@@ -116,20 +116,15 @@ child_spec gateway_child(const node_ptr& node, const service& definition,
                               settings.replication, ports * detail::port_calls::pending_max)};
 }
 
-singleton_config singleton_settings(const node_context& node, const node_plan& plan,
-                                    const std::string& name) {
-  const auto* configured = plan.config->find_singleton(name);
-  return configured != nullptr ? *configured : default_singleton(name, node.timing);
-}
-
 /// Lists the plain actors that other nodes can call through the actor proxy.
-std::vector<proxied_actor> proxied_actors(const node_context& node, const node_plan& plan) {
+std::vector<proxied_actor> proxied_actors(const node_plan& plan) {
   std::vector<proxied_actor> actors;
   for (const auto& each : plan.application.actors) {
     if (each.receiver)
       actors.push_back({.name = each.name, .idempotent_types = each.receiver->idempotent_types});
     // A singleton always has a receiver, so it is the last entry.
-    if (each.is_singleton()) actors.back().singleton = singleton_settings(node, plan, each.name);
+    if (each.is_singleton())
+      actors.back().singleton = *plan.complete_config->find_singleton(each.name);
   }
   return actors;
 }
@@ -148,7 +143,7 @@ service describe_as_service(const detail::receiver_info& actor) {
 
 child_spec singleton_child(const node_ptr& node, const plan_ptr& plan,
                            const app_actor& definition) {
-  const auto settings = singleton_settings(*node, *plan, definition.name);
+  const auto settings = *plan->complete_config->find_singleton(definition.name);
   return {.name = "singleton " + definition.name,
           .start = start_with(spawn_singleton, node, definition, settings),
           .drain_timeout = settings.drain_timeout + seconds{4},
@@ -357,7 +352,7 @@ supervisor_spec root_spec(const node_ptr& node, const plan_ptr& plan) {
   add({.name = "founder", .start = start_with(metadata::spawn_founder, node, complete->auto_init)});
 
   // Starts after the heartbeat monitor, which it watches, and stops after the actors in "serving".
-  const auto actors = proxied_actors(*node, *plan);
+  const auto actors = proxied_actors(*plan);
   if (!actors.empty())
     add({.name = "actor proxy",
          .start = start_with(spawn_actor_proxy, node, actors, std::make_shared<ending_notices>()),

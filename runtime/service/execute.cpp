@@ -423,7 +423,7 @@ periodic_task_result execute(const service& target, const service::periodic_task
     budget.run([&] { has_more = periodic.run(guard); });
     texts.verify();
 
-    if (!guard.foreign_key()) return {has_more};
+    if (!guard.foreign_key()) return {.has_more = has_more, .has_run = true};
     return {false, foreign_write_rejection(target, guard, periodic.label, {})};
   } catch (const parked_error&) {
     return {};  // The task waits for its next interval.

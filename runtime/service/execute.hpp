@@ -69,6 +69,8 @@ execution_result execute(const service& target, message::Request::Reader request
 struct periodic_task_result {
   bool has_more = false;  ///< True if the task has more work and should run again soon.
   std::optional<rejection> error = {};
+  bool has_run =
+      false;  ///< False if the run has failed or was skipped, and so has changed nothing.
 };
 /// Runs a periodic task of `target` once. An exception from the task, a write outside the
 /// partition of `records`, or changes of more than `bytes_max` bytes are returned as a rejection.

@@ -112,10 +112,10 @@ class replica final : public node_actor {
   }
 
   void run(std::size_t task) {
-    periodic_task_result outcome;
-    if (core_->is_serving()) outcome = core_->run_periodic_task(tasks_[task].definition);
-    tasks_[task].report(node(), group_.name(), outcome);
-    post(coordinator_, task_finished{task, outcome.has_more});
+    const auto outcome = tasks_[task].run(node(), group_.name(), [this](const auto& copy) {
+      return core_->is_serving() ? core_->run_periodic_task(copy) : periodic_task_result{};
+    });
+    post(coordinator_, task_finished{task, outcome && outcome->has_more});
   }
 
   /// Returns true if at least half of the replicas are short of disk space, so that the others

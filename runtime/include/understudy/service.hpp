@@ -348,7 +348,8 @@ class service {
   /// @param handler a function `handler(records<T>&)` that returns void or bool. The result true
   ///   means that more work is pending. The task then runs again within 2 ms, after the requests
   ///   that arrived in the meantime. Each partition runs a copy of its own, so a `mutable` lambda
-  ///   can keep a cursor. After a failover, a fresh copy starts.
+  ///   can keep a cursor, which a discarded run does not move. After a failover, a fresh copy
+  ///   starts.
   template <class Handler>
   service& every(any_duration interval, Handler handler) {
     if constexpr (detail::check_signature<Handler, /*IsTask=*/true>()) {

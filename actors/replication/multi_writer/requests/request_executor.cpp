@@ -427,7 +427,8 @@ periodic_task_result request_executor::run_periodic_task(const service::periodic
   if (check_room(node_, view, /*request_type=*/0, stores_partition(group_), {&node_.id, 1}))
     return {};
   if (!view.counts_as_delete() && !backlog_.admits_write(view.bytes())) return {};
-  if (view.has_changes() && !store_.log().is_full()) (void)store_.write(view, nullptr);
+  if (view.has_changes() && store_.log().is_full()) return {};
+  if (view.has_changes()) (void)store_.write(view, nullptr);
   return ran;
 }
 

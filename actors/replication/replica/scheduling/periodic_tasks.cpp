@@ -11,7 +11,7 @@ struct scheduled_task {
   request_queue& queue;
   partition_task own;
   std::string group;
-  std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run;
+  periodic_task_executor run;
 };
 
 /// Waits for the task's delay, and then for its turn among the requests. Only the end of a run
@@ -20,10 +20,8 @@ void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& 
                        bool has_more) {
   // Work without a deadline is never refused.
   const auto run = [&self, scheduled](const rejection*) {
-    const auto outcome = scheduled->run(scheduled->own.definition);
-    if (!outcome) return;
-    scheduled->own.report(self.node(), scheduled->group, *outcome);
-    schedule_next_run(self, scheduled, outcome->has_more);
+    const auto outcome = scheduled->own.run(self.node(), scheduled->group, scheduled->run);
+    if (outcome) schedule_next_run(self, scheduled, outcome->has_more);
   };
   self.after(scheduled->own.definition.next_delay(has_more),
              [&self, &queue = scheduled->queue, run] { queue.submit(self, {run}); });
@@ -31,21 +29,27 @@ void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& 
 
 }  // namespace
 
-void partition_task::report(const node_context& node, const std::string& group,
-                            const periodic_task_result& outcome) {
-  // execute() has already logged an internal error.
-  const bool is_rejected =
-      outcome.error && outcome.error->reason != message::Reason::INTERNAL_ERROR;
-  auto reason = is_rejected ? outcome.error->text : std::string{};
+std::optional<periodic_task_result> partition_task::run(const node_context& node,
+                                                        const std::string& group,
+                                                        const periodic_task_executor& execute) {
+  auto copy = definition;
+  auto outcome = execute(copy);
+  if (!outcome) return std::nullopt;
+  if (outcome->has_run) definition = std::move(copy);
+
+  // understudy::execute() has already logged an internal error.
+  const auto& error = outcome->error;
+  const bool is_rejected = error && error->reason != message::Reason::INTERNAL_ERROR;
+  auto reason = is_rejected ? error->text : std::string{};
   if (!reason.empty() && reason != last_error)
     node.ports.log->write(severity::error, node.name + ": a periodic task of " + group +
                                                " failed and changed nothing: " + reason);
   last_error = std::move(reason);
+  return outcome;
 }
 
-void start_periodic_tasks(
-    node_actor& self, request_queue& queue, const service& svc, const std::string& group,
-    std::function<std::optional<periodic_task_result>(const service::periodic_task&)> run) {
+void start_periodic_tasks(node_actor& self, request_queue& queue, const service& svc,
+                          const std::string& group, periodic_task_executor run) {
   for (const auto& definition : svc.periodic_tasks())
     schedule_next_run(
         self, std::make_shared<scheduled_task>(scheduled_task{queue, {definition}, group, run}),

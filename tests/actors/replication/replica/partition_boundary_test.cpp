@@ -106,6 +106,20 @@ TEST_P(PartitionBoundary, EachPartitionHasItsOwnCopyOfAPeriodicTask) {
   EXPECT_FALSE(has_changed_partition);
 }
 
+TEST_P(PartitionBoundary, ADiscardedRunOfATaskDoesNotMoveItsCursor) {
+  std::vector<int> cursors;
+  const auto stumbling_bank = [&] {
+    return careless_bank().every(100ms, [&, cursor = 0](records<Account>&) mutable {
+      cursors.push_back(cursor++);
+      if (cursors.size() == 2) throw rejected{"not now"};
+    });
+  };
+  simulated_cluster stumbling{{.nodes = 1, .replication = GetParam()}, stumbling_bank};
+  ASSERT_TRUE(stumbling.advance_until([&] { return cursors.size() >= 4; }, 10s));
+  cursors.resize(4);
+  EXPECT_EQ(cursors, (std::vector{0, 1, 1, 2}));
+}
+
 INSTANTIATE_TEST_SUITE_P(AllPatterns, PartitionBoundary,
                          testing::Values(replication_pattern::leader_follower,
                                          replication_pattern::leader_leader,

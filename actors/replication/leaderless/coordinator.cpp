@@ -89,7 +89,9 @@ class coordinator final : public node_actor, public parent_actor {
     return serve(std::move(table),
                  {[this](const replica_state& update) { on_replica_state(update); },
                   [this](const multi_writer::executed_batch& batch) { on_executed(batch); },
-                  [this](const task_finished& done) { schedule_task(done.task, done.has_more); },
+                  [this](const task_finished& done) {
+                    schedule_task(done.task, delay_of(done.task, done.has_more));
+                  },
                   [this](const export_snapshot& request) { post(replica_, request); },
                   [this](const view_changed& change) { adopt(group_.assignment_in(*change.view)); },
                   [this](const conditions_changed&) { router_->on_conditions_changed(); },
@@ -209,11 +211,15 @@ class coordinator final : public node_actor, public parent_actor {
     options.staleness = request.levels.reads > 1 ? duration{0} : staleness();
   }
 
+  duration delay_of(std::size_t task, bool has_more) const {
+    return group_.service.periodic_tasks()[task].next_delay(has_more);
+  }
+
   /// Runs a periodic task on the first replica, under the same R and W as the service's requests.
-  void schedule_task(std::size_t task, bool has_more) {
-    after(group_.service.periodic_tasks()[task].next_delay(has_more), [this, task] {
+  void schedule_task(std::size_t task, duration delay) {
+    after(delay, [this, task] {
       if (router_->first_replica() != node().id || !is_serving()) {
-        schedule_task(task, false);
+        schedule_task(task, delay_of(task, /*has_more=*/false));
         return;
       }
       auto levels = service_levels();
@@ -342,7 +348,7 @@ class coordinator final : public node_actor, public parent_actor {
     // A task has no client to tell. It skips this run instead.
     if (request.task) {
       if (reason || reject_writes)
-        schedule_task(*request.task, false);
+        schedule_task(*request.task, delay_of(*request.task, /*has_more=*/false));
       else
         post(replica_, run_task{*request.task});
       return;
@@ -428,7 +434,7 @@ class coordinator final : public node_actor, public parent_actor {
     monitor(replica_);
     registry_->show_only("replica");
     for (std::size_t i = 0; i < group_.service.periodic_tasks().size(); ++i)
-      schedule_task(i, false);
+      schedule_task(i, group_.service.periodic_tasks()[i].first_delay(node().cluster_time_ms()));
   }
 
   /// Announces the stop. The coordinator quits when the replica has drained.

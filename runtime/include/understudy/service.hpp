@@ -413,6 +413,12 @@ class service {
     /// valid until the process exits.
     const char* label = "";
 
+    /// Returns the delay until a replica's first run. A long interval ends at one of its multiples
+    /// on the clock, or a daily task would never run in a cluster that restarts daily.
+    std::chrono::milliseconds first_delay(std::int64_t now_ms) const {
+      if (interval <= std::chrono::seconds{1}) return interval;
+      return interval - std::chrono::milliseconds{now_ms} % interval;
+    }
     /// Returns the delay until the task's next run. The delay is at most 2 ms if the last run left
     /// work pending (`has_more`), and `interval` otherwise.
     std::chrono::milliseconds next_delay(bool has_more) const {

@@ -14,17 +14,17 @@ struct scheduled_task {
   periodic_task_executor run;
 };
 
-/// Waits for the task's delay, and then for its turn among the requests. Only the end of a run
+/// Waits for `delay`, and then for its turn among the requests. Only the end of a run
 /// schedules the next one, so runs never pile up on a busy node.
 void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& scheduled,
-                       bool has_more) {
+                       duration delay) {
   // Work without a deadline is never refused.
   const auto run = [&self, scheduled](const rejection*) {
     const auto outcome = scheduled->own.run(self.node(), scheduled->group, scheduled->run);
-    if (outcome) schedule_next_run(self, scheduled, outcome->has_more);
+    if (!outcome) return;
+    schedule_next_run(self, scheduled, scheduled->own.definition.next_delay(outcome->has_more));
   };
-  self.after(scheduled->own.definition.next_delay(has_more),
-             [&self, &queue = scheduled->queue, run] { queue.submit(self, {run}); });
+  self.after(delay, [&self, &queue = scheduled->queue, run] { queue.submit(self, {run}); });
 }
 
 }  // namespace
@@ -53,7 +53,7 @@ void start_periodic_tasks(node_actor& self, request_queue& queue, const service&
   for (const auto& definition : svc.periodic_tasks())
     schedule_next_run(
         self, std::make_shared<scheduled_task>(scheduled_task{queue, {definition}, group, run}),
-        /*has_more=*/false);
+        definition.first_delay(self.node().cluster_time_ms()));
 }
 
 }  // namespace understudy

@@ -120,6 +120,20 @@ TEST_P(PartitionBoundary, ADiscardedRunOfATaskDoesNotMoveItsCursor) {
   EXPECT_EQ(cursors, (std::vector{0, 1, 1, 2}));
 }
 
+TEST_P(PartitionBoundary, ATaskRunsAlthoughItsNodeRestartsWithinEachInterval) {
+  unsigned runs = 0;
+  const auto patient_bank = [&] {
+    return service{"bank"}.every(20s, [&](records<Account>&) { ++runs; });
+  };
+  simulated_cluster restless{{.nodes = 1, .replication = GetParam()}, patient_bank};
+  for (int i = 0; i < 3; ++i) {
+    restless.advance(15s);
+    restless.node("a").restart();
+  }
+  EXPECT_GE(runs, 1u);
+  EXPECT_LE(runs, 3u);
+}
+
 INSTANTIATE_TEST_SUITE_P(AllPatterns, PartitionBoundary,
                          testing::Values(replication_pattern::leader_follower,
                                          replication_pattern::leader_leader,

@@ -1,6 +1,7 @@
 #include "actors/entity/entity_host.hpp"
 
 #include "runtime/node/context.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 
 #include <algorithm>
 
@@ -33,7 +34,7 @@ entity_host::entity_host(settings from)
       incarnation_(from.incarnation),
       frame_bytes_(from.frame_bytes),
       request_bytes_(from.request_bytes),
-      backlog_share_(from.backlog_share),
+      own_backlog_share_(from.backlog_share),
       tracer_(std::move(from.tracer)),
       node_(from.node),
       observe_commit_(std::move(from.observe_commit)) {
@@ -115,6 +116,15 @@ backlog_usage entity_host::usage_of_backlog(const hosted_service& owner,
   for (const auto& other : services_)
     if (&other != &owner) held.of_node += other.index.backlog_memory();
   return held;
+}
+
+void entity_host::fit_backlog_share() {
+  if (node_ == nullptr) return;
+  const auto limit = node_->memory->smallest_limit([view = node_->view()](node_id id) {
+    const auto* peer = view->find(id);
+    return peer != nullptr && !peer->is_witness;
+  });
+  backlog_share_ = std::min(own_backlog_share_, entities::backlog_share(limit));
 }
 
 backlog_table::node_report entity_host::report_backlogs() const {

@@ -146,6 +146,9 @@ class entity_host {
 
   /// Returns the memory that the backlogs of all services may take.
   std::uint64_t backlog_share() const { return backlog_share_; }
+  /// Lowers the share to that of the smallest node, because every replica stores the backlogs. Only
+  /// for the event loop.
+  void fit_backlog_share();
   /// Returns the memory that the backlogs take. `destination` and `entity` belong to `owner`; see
   /// backlog_ledger::usage().
   backlog_usage usage_of_backlog(const hosted_service& owner, std::string_view destination,
@@ -184,7 +187,8 @@ class entity_host {
   mutable std::atomic<std::uint64_t> nonce_count_{0};
   std::size_t frame_bytes_;
   std::size_t request_bytes_;
-  std::uint64_t backlog_share_;
+  std::uint64_t own_backlog_share_;
+  std::atomic<std::uint64_t> backlog_share_{own_backlog_share_};
   std::shared_ptr<understudy::tracer> tracer_;
   const node_context* node_;
   commit_hook observe_commit_;

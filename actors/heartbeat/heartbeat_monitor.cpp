@@ -559,6 +559,7 @@ void heartbeat_monitor::send_heartbeats() {
   const auto deaf = node().observed->links.reporters_deaf_to(node().id);
   const auto report = node().memory->report_for_peers(node().cluster_time_ms());
   const auto addresses = node().observed->address_reports.all_of(node().id);
+  node().entity_host->fit_backlog_share();
   const auto backlogs = node().entity_host->report_backlogs();
   node().observed->backlogs.replace(node().id, backlogs);
 

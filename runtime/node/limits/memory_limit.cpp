@@ -240,6 +240,14 @@ void memory_limit::on_peer_report(node_id id, const std::string& name,
   found->is_up = true;
 }
 
+std::uint64_t memory_limit::smallest_limit(
+    const std::function<bool(node_id)>& stores_records) const {
+  auto smallest = sample_.limit;
+  for (const auto& each : peers_)
+    if (stores_records(each.id)) smallest = std::min(smallest, each.reported.limit);
+  return smallest;
+}
+
 void memory_limit::on_peer_down(node_id id) {
   if (const auto found = std::ranges::find(peers_, id, &peer_memory::id); found != peers_.end())
     found->is_up = false;

@@ -133,6 +133,9 @@ class memory_limit {
   void set_aside(std::int64_t bytes) { set_aside_ = bytes; }
   /// Returns the latest measurement.
   memory_report report() const;
+  /// Returns the smallest limit of this node and of the peers that `stores_records`, also if they
+  /// are down.
+  std::uint64_t smallest_limit(const std::function<bool(node_id)>& stores_records) const;
   /// Returns the report for the peers, at the cluster time `now_ms`.
   memory_report report_for_peers(std::int64_t now_ms) const;
   /// Records the report of a heartbeat from the peer `id`.

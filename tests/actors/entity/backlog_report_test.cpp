@@ -5,6 +5,7 @@
 #include "actors/entity/entity_host.hpp"
 #include "actors/entity/work/outbox.hpp"
 #include "runtime/node/context.hpp"
+#include "runtime/node/limits/memory_limit.hpp"
 
 #include <gtest/gtest.h>
 
@@ -71,6 +72,16 @@ TEST_F(BacklogReport, LeavesOutAFollowerThatWasLeftBehind) {
 
   overfill(led);
   EXPECT_TRUE(is_full_for_b());
+}
+
+TEST_F(BacklogReport, UsesTheShareOfTheSmallestNode) {
+  constexpr std::uint64_t small_limit = 8U << 20;
+  cluster_.advance(3s);
+  const auto& node = *cluster_.node("a").context();
+  EXPECT_GT(node.entity_host->backlog_share(), backlog_share(small_limit));
+  node.memory->on_peer_report(node_id_of("b"), "b", {.limit = small_limit, .room = 1 << 20});
+  cluster_.advance(1s);
+  EXPECT_EQ(node.entity_host->backlog_share(), backlog_share(small_limit));
 }
 
 }  // namespace

@@ -191,19 +191,19 @@ class signal_stack {
   signal_stack() {
     // The printer of the stack needs most of this. Pages that are never used take no memory.
     constexpr std::size_t bytes = 256u << 10;
-    // Keep a stack that the application or a sanitizer has installed.
-    stack_t existing{};
-    if (::sigaltstack(nullptr, &existing) != 0 || (existing.ss_flags & SS_DISABLE) == 0) return;
+    // Keep a stack that the application or a sanitizer has installed, if it is large enough.
+    if (::sigaltstack(nullptr, &previous_) != 0) return;
+    if ((previous_.ss_flags & SS_DISABLE) == 0 && previous_.ss_size >= bytes) return;
     memory_ = std::make_unique_for_overwrite<char[]>(bytes);
     const stack_t own{.ss_sp = memory_.get(), .ss_flags = 0, .ss_size = bytes};
     ::sigaltstack(&own, nullptr);
   }
   ~signal_stack() {
-    const stack_t none{.ss_sp = nullptr, .ss_flags = SS_DISABLE, .ss_size = 0};
-    if (memory_) ::sigaltstack(&none, nullptr);
+    if (memory_) ::sigaltstack(&previous_, nullptr);
   }
 
  private:
+  stack_t previous_{};
   std::unique_ptr<char[]> memory_;
 };
 

@@ -135,9 +135,10 @@ finding start_failed(const node_names& nodes, const std::string& error) {
   const auto reason =
       fmt::format("{} could not start with the cluster's settings, and {} earlier ones: {}",
                   join_names(nodes), agree(nodes, "runs", "run"), error);
-  const auto next_step =
-      fmt::format("correct the settings with `settings apply`; if they are right, restart {}",
-                  join_names(nodes));
+  const auto next_step = fmt::format(
+      "correct the settings with `settings apply`; if they are right, let all nodes catch up, and "
+      "then restart {}, unless that happens by itself",
+      join_names(nodes));
   return {finding_code::start_failed, nodes, reason, next_step, {error}};
 }
 

@@ -72,7 +72,7 @@ void checker::probe(std::size_t index) {
   after(entry.next_probe_at - now(), [this, index] { probe(index); });
 
   // The previous probe is still running, and its result will be used. If it has long missed its
-  // timeout, the prober is blocked, as by starting a script from a file server that is silent.
+  // timeout, its command has not even started, as if the file server of a script is silent.
   const auto timeout = entry.target.check.timeout;
   if (entry.probing_since) {
     if (now() - *entry.probing_since > 2 * timeout) record(index, {false, "the probe is stuck"});

@@ -3,6 +3,7 @@
 #include "runtime/caf/post.hpp"
 #include "runtime/core/config/node_endpoints.hpp"
 #include "runtime/core/strings.hpp"
+#include "runtime/core/transport/quiet_thread.hpp"
 #include "runtime/live/net/links/dialer.hpp"
 #include "runtime/live/probes/live_command.hpp"
 
@@ -82,14 +83,29 @@ struct probe_process {
   }
 };
 
-/// Starts the probe's command as `process`, and resolves when the command has exited.
-kj::Promise<probe_result> probe_command(io_loop& io, const probe_request& probe,
-                                        probe_process& process) {
+/// Starts the command of a command probe as `process`. That takes a thread which nobody waits for,
+/// because posix_spawn() blocks for as long as the file server of a script is silent.
+kj::Promise<status> start_command(const probe_request& probe,
+                                  const std::shared_ptr<probe_process>& process) try {
+  if (probe.kind != probe_kind::command) return status{done{}};
   if (probe.command.empty())
-    return unhealthy("the node's own configuration file has no command for this check");
-  auto started = start_without_output(probe.command, probe.environment);
-  if (!started) return unhealthy(started.error().text);
-  process.command = std::move(*started);
+    return status{failure{errc::invalid_config,
+                          "the node's own configuration file has no command for this check"}};
+
+  auto start = kj::newPromiseAndCrossThreadFulfiller<status>();
+  const auto ended = std::make_shared<decltype(start.fulfiller)>(kj::mv(start.fulfiller));
+  start_thread_without_signals([ended, probe, process] {
+    auto started = start_without_output(probe.command, probe.environment);
+    if (started) process->command = std::move(*started);
+    (*ended)->fulfill(started ? status{done{}} : status{started.error()});
+  }).detach();
+  return kj::mv(start.promise);
+} catch (const std::system_error& error) {
+  return status{failure{errc::io_failed, error.what()}};
+}
+
+/// Resolves when the command has exited.
+kj::Promise<probe_result> probe_command(io_loop& io, probe_process& process) {
   return io.when_readable(process.command.pidfd.get()).then([&process] {
     const auto outcome = process.reap();
     if (!outcome) return probe_result{false, outcome.error().text};
@@ -101,8 +117,7 @@ kj::Promise<probe_result> probe_command(io_loop& io, const probe_request& probe,
 kj::Promise<probe_result> start_probe(io_loop& io, const probe_request& probe,
                                       probe_process& process) {
   const auto start = [&] {
-    return probe.kind == probe_kind::command ? probe_command(io, probe, process)
-                                             : probe_port(io, probe);
+    return probe.kind == probe_kind::command ? probe_command(io, process) : probe_port(io, probe);
   };
   return kj::evalNow(start).catch_([](kj::Exception&& error) {
     return unhealthy(error.getType() == kj::Exception::Type::DISCONNECTED
@@ -117,7 +132,12 @@ void live_prober::run(const probe_request& request, std::chrono::milliseconds ti
                       caf::actor receiver, std::function<void(const probe_result&)> on_done) {
   thread_.start([request, timeout, receiver, report = std::move(on_done),
                  process = std::make_shared<probe_process>()](io_loop& io) mutable {
-    return io.within(timeout, start_probe(io, request, *process))
+    return start_command(request, process)
+        .then([&](const status& started) {
+          return io.within(timeout,
+                           started ? start_probe(io, request, *process)
+                                   : kj::Promise<probe_result>{unhealthy(started.error().text)});
+        })
         .then([&](std::optional<probe_result> outcome) -> kj::Promise<void> {
           // Report at once, even if a command that has timed out is still running.
           const auto late = "no response within " + std::to_string(timeout.count()) + " ms";

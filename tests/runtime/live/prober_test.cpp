@@ -4,6 +4,7 @@
 #include "runtime/live/probes/live_command.hpp"
 #include "runtime/live/probes/live_prober.hpp"
 #include "tests/support/caf_config.hpp"
+#include "tests/support/temporary_directory.hpp"
 
 #include <caf/actor_system.hpp>
 #include <caf/event_based_actor.hpp>
@@ -13,10 +14,13 @@
 #include <array>
 #include <atomic>
 #include <csignal>
+#include <fcntl.h>
+#include <fstream>
 #include <future>
 #include <map>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <thread>
 #include <unistd.h>
@@ -70,6 +74,27 @@ TEST_F(Prober, LeavesNoZombieOfAProcessThatACommandHasLeftBehind) {
 
   run_probe(command("true"));
   EXPECT_EQ(::waitpid(orphan.si_pid, nullptr, WNOHANG), -1);
+}
+
+// A lease on a file blocks its execution, as a silent file server would.
+TEST_F(Prober, RunsOtherProbesWhileACommandCannotStart) {
+  const test::temporary_directory folder;
+  const auto script = folder.path() + "/check";
+  std::ofstream{script} << "#!/bin/sh\n";
+  ASSERT_EQ(::chmod(script.c_str(), 0700), 0);
+  const owned_socket file{::open(script.c_str(), O_RDONLY | O_CLOEXEC)};
+  ASSERT_EQ(::fcntl(file.get(), F_SETSIG, SIGURG), 0);  // That signal is ignored.
+  if (::fcntl(file.get(), F_SETLEASE, F_WRLCK) != 0) GTEST_SKIP() << "no leases on this disk";
+
+  probe_request blocked;
+  blocked.kind = probe_kind::command;
+  blocked.command = {script};
+  const auto has_ended = std::make_shared<std::atomic<bool>>(false);
+  prober->run(blocked, 20s, receiver, [has_ended](const probe_result&) { *has_ended = true; });
+  while (::fcntl(file.get(), F_GETLEASE) == F_WRLCK) std::this_thread::yield();
+
+  EXPECT_TRUE(run_probe(command("sleep 0.1")).healthy);
+  EXPECT_FALSE(*has_ended);
 }
 
 /// A TCP server that sends a fixed response to the first client and records the client's request.

@@ -13,8 +13,7 @@ namespace understudy {
 enum class replica_past : unsigned char {
   /// The directory has never served. Its entries may be a mere part. Suppose that node a has the
   /// only replica, and loses its disk while it moves to node b. Node b then sends back the part
-  /// that
-  /// it has copied so far.
+  /// that it has copied so far.
   none,
   moved_in,    ///< A move has copied the records here, and has just made the node a replica.
   incomplete,  ///< It has served, but is a copy, or a power failure has taken entries.

@@ -399,7 +399,11 @@ class records {
     // Collect the keys first, because the view must not change while it is scanned.
     std::vector<std::string> keys;
     scan_budget budget;
-    const auto next = scan(cursor, budget, [&keys](auto key, auto) { keys.emplace_back(key); });
+    flush();
+    const auto next = view_.scan(cursor, budget, [&](std::string_view key, std::string_view bytes) {
+      keys.emplace_back(key);
+      budget.spend(bytes.size() / 1024);  // An open record may be a copy, so open about 4 MiB.
+    });
     for (const auto& key : keys) {
       auto& opened = (*this)[key];
       if (opened.exists()) f(std::string_view{opened.key()}, opened.read());

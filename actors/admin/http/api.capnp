@@ -46,7 +46,7 @@ struct NodeKeys {            # The response to GET /api/v1/node-keys: hashes of 
 struct SharedText {          # For GET and POST of /api/v1/settings and /api/v1/users.
   text @0 :Text;             # TOML.
   version @1 :UInt64;        # In a POST, the version that `text` replaces.
-  behind @2 :List(Text);     # In a reply, the nodes that are not known to have that version.
+  behind @2 :List(Text);     # In a reply, the nodes that may lack the settings' last change of access.
 }
 
 struct TokenReply {

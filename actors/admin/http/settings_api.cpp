@@ -74,7 +74,8 @@ void commit_change(const routed_request& call,
 void send_shared_text(const routed_request& call) {
   const auto current = current_text(call);
   if (!current) return;
-  const auto behind = call.node->views->nodes_behind(current->version, call.node->id);
+  const auto access_version = call.node->access.settings->current()->access_version;
+  const auto behind = call.node->views->nodes_behind(access_version, call.node->id);
   auto body = make_json<message::SharedText>([&](auto out) {
     out.setText(current->text);
     out.setVersion(current->version);

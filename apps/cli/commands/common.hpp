@@ -43,7 +43,7 @@ struct text_store {
   /// Replaces the text that load() has returned. `errc::conflict` means that the text has changed
   /// meanwhile, and that the caller should load it again.
   std::function<status(const std::string&)> save;
-  /// Fails if a node is not known to have the text that load() has returned.
+  /// Fails if, at the time of load(), a node had not confirmed the last change of access.
   std::function<status()> confirm = [] { return done{}; };
 };
 

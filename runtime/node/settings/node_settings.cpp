@@ -101,6 +101,7 @@ void node_settings::follow(const cluster_view& view) {
   next.settings = shared.settings;
   next.users = shared.users;
   next.values = values;
+  if (values.access() != previous->values.access()) next.access_version = next.settings.version;
   adopt_settings(next);
   adopt_access(next);
   has_followed_ = true;

@@ -60,6 +60,8 @@ class node_settings {
     bool needs_new_start = false;
     /// The rights that remain after the edit of the node's files. Unset before the first view.
     std::optional<edited_access> access = {};
+    /// The version of the last settings in which this process has seen the access_rules change.
+    std::uint64_t access_version = 0;
   };
 
   /// `started` is the configuration with which the node starts. `users` receives the users.

@@ -141,13 +141,12 @@ void change_feed::retry_hook() try {
 }
 
 bool change_feed::check_received_keys() {
-  if (!node_->key_checks.contains(service_)) return true;
+  if (key_check_anchor_ || !node_->key_checks.contains(service_)) return true;
   const auto next = check_chunk(/*cursor=*/0);
-  if (next && *next != 0 && !key_check_anchor_) {
-    key_check_anchor_ = std::make_shared<change_feed*>(this);
-    check_keys_from(*next);
-  }
-  return next.has_value();
+  if (!next) return false;
+  key_check_anchor_ = std::make_shared<change_feed*>(this);
+  if (*next != 0) check_keys_from(*next);
+  return true;
 }
 
 /// Returns the cursor of the next chunk, or nullopt if a key has failed.

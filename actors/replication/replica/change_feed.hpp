@@ -89,7 +89,7 @@ class change_feed {
   std::optional<running_work> obstacle_;
   /// Lets the timer of await_end_of_pause() find this feed. Null while there is no such timer.
   std::shared_ptr<change_feed*> timer_anchor_;
-  /// The same for check_keys_from(). Null until the check in the background has begun.
+  /// The same for check_keys_from(). Null until a sample of the keys has passed.
   std::shared_ptr<change_feed*> key_check_anchor_;
   std::unique_ptr<committed_records> records_;
   exported_keys keys_;

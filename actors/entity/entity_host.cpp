@@ -146,17 +146,19 @@ backlog_table::node_report entity_host::report_backlogs() const {
 }
 
 /// A follower may have been left behind with a backlog that has long since drained. A node thus
-/// reports a backlog only if it leads at least as much of it as an average partition holds. That is
-/// always so for the leader of the partition with the largest backlog.
+/// reports a backlog only if it leads at least half as much as its largest partition holds. The
+/// margin is for replicas that disagree on which partition that is.
 bool entity_host::leads_part_of_backlog(const hosted_service& owner) const {
   std::uint64_t led_bytes = 0;
+  std::uint64_t largest_bytes = 0;
   for (std::uint32_t i = 0; i < owner.partitions; ++i) {
     const auto bytes = owner.index.backlog_memory(i);
     if (bytes == 0) continue;
+    largest_bytes = std::max(largest_bytes, bytes);
     const auto replica = replica_key(owner.name(), {i, owner.partitions});
     if (node_->observed->leaders.find(replica).leader == node_->id) led_bytes += bytes;
   }
-  return led_bytes * owner.partitions >= owner.index.backlog_memory();
+  return 2 * led_bytes >= largest_bytes;
 }
 
 commit_hook entity_host::commit_observer(std::string_view service) const {

@@ -46,12 +46,13 @@ class BacklogReport : public testing::Test {
     throw std::runtime_error{"node a leads all partitions, or none"};
   }
 
-  /// Makes node a alone count a dead letter in `partition` that exceeds the share.
-  void overfill(std::uint32_t partition) {
+  /// Makes node a alone count a dead letter in `partition` that takes the share, divided by
+  /// `divisor`.
+  void fill(std::uint32_t partition, unsigned divisor) {
     const auto& host = *cluster_.node("a").context()->entity_host;
     const auto letter = serialize<message::StoredMessage>([&](auto sent) {
       set_address(sent.initReceiver(), {"exports", "exporter"}, "hot");
-      sent.initBody(static_cast<unsigned>(host.backlog_share()));
+      sent.initBody(static_cast<unsigned>(host.backlog_share() / divisor));
     });
     (void)host.find_service("exports")->index.update(partition, {partition, section::dead, "1"},
                                                      letter, /*get=*/{});
@@ -67,10 +68,11 @@ class BacklogReport : public testing::Test {
 TEST_F(BacklogReport, LeavesOutAFollowerThatWasLeftBehind) {
   cluster_.advance(30s);
   const auto led = partition_of_a(/*is_led=*/true);
-  overfill(partition_of_a(/*is_led=*/false));
+  fill(partition_of_a(/*is_led=*/false), /*divisor=*/1);
+  fill(led, /*divisor=*/8);
   EXPECT_FALSE(is_full_for_b());
 
-  overfill(led);
+  fill(led, /*divisor=*/1);
   EXPECT_TRUE(is_full_for_b());
 }
 

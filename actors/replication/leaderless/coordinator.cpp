@@ -212,7 +212,7 @@ class coordinator final : public node_actor, public parent_actor {
   }
 
   duration delay_of(std::size_t task, bool has_more) const {
-    return group_.service.periodic_tasks()[task].next_delay(has_more);
+    return group_.service.periodic_tasks()[task].next_delay(has_more, node().cluster_time_ms());
   }
 
   /// Runs a periodic task on the first replica, under the same R and W as the service's requests.

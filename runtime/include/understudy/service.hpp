@@ -416,14 +416,17 @@ class service {
     /// Returns the delay until a replica's first run. A long interval ends at one of its multiples
     /// on the clock, or a daily task would never run in a cluster that restarts daily.
     std::chrono::milliseconds first_delay(std::int64_t now_ms) const {
-      if (interval <= std::chrono::seconds{1}) return interval;
-      return interval - std::chrono::milliseconds{now_ms} % interval;
+      return is_aligned() ? interval - std::chrono::milliseconds{now_ms} % interval : interval;
     }
-    /// Returns the delay until the task's next run. The delay is at most 2 ms if the last run left
-    /// work pending (`has_more`), and `interval` otherwise.
-    std::chrono::milliseconds next_delay(bool has_more) const {
-      return has_more ? std::min(interval, std::chrono::milliseconds{2}) : interval;
+    /// Returns the delay after a run, which is at most 2 ms if that has left work (`has_more`).
+    std::chrono::milliseconds next_delay(bool has_more, std::int64_t now_ms) const {
+      if (has_more) return std::min(interval, std::chrono::milliseconds{2});
+      if (!is_aligned()) return interval;
+      // By this clock, the last run may have come a little early.
+      const auto margin = interval / 16;
+      return margin + first_delay(now_ms + margin.count());
     }
+    bool is_aligned() const { return interval > std::chrono::seconds{1}; }
   };
 
   /// Returns the request type with the Cap'n Proto type id `type`, or null if the service has no

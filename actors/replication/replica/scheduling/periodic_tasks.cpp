@@ -22,7 +22,9 @@ void schedule_next_run(node_actor& self, const std::shared_ptr<scheduled_task>& 
   const auto run = [&self, scheduled](const rejection*) {
     const auto outcome = scheduled->own.run(self.node(), scheduled->group, scheduled->run);
     if (!outcome) return;
-    schedule_next_run(self, scheduled, scheduled->own.definition.next_delay(outcome->has_more));
+    const auto now_ms = self.node().cluster_time_ms();
+    schedule_next_run(self, scheduled,
+                      scheduled->own.definition.next_delay(outcome->has_more, now_ms));
   };
   self.after(delay, [&self, &queue = scheduled->queue, run] { queue.submit(self, {run}); });
 }

@@ -323,6 +323,9 @@ void replica_core::stop_serving() {
 }
 
 std::string replica_core::bootstrap_reason(const peer_table::summary& peers) const {
+  if (admit_opened(peers, group_.assignment.is_recovering()) == replica_admission::await_commit)
+    return "waiting until a majority of the metadata group has stored the end of the recovery";
+
   // A recovery ends the loss only once the replica has started.
   const auto next = admit_opened(peers, /*is_recovering=*/false);
   const bool empty = open_->data->log().last_index().is_none();

@@ -6,6 +6,7 @@
 #include "actors/entity/work/outbox.hpp"
 #include "runtime/node/context.hpp"
 #include "runtime/node/limits/memory_limit.hpp"
+#include "runtime/simulation/sim_node.hpp"
 
 #include <gtest/gtest.h>
 
@@ -77,13 +78,12 @@ TEST_F(BacklogReport, LeavesOutAFollowerThatWasLeftBehind) {
 }
 
 TEST_F(BacklogReport, UsesTheShareOfTheSmallestNode) {
-  constexpr std::uint64_t small_limit = 8U << 20;
-  cluster_.advance(3s);
-  const auto& node = *cluster_.node("a").context();
-  EXPECT_GT(node.entity_host->backlog_share(), backlog_share(small_limit));
-  node.memory->on_peer_report(node_id_of("b"), "b", {.limit = small_limit, .room = 1 << 20});
-  cluster_.advance(1s);
-  EXPECT_EQ(node.entity_host->backlog_share(), backlog_share(small_limit));
+  simulated_cluster unequal{{.seed = test_seed()}, program()};
+  sim::limit_memory(unequal.node("b"), /*record_bytes=*/1U << 20);
+  unequal.advance(3s);
+  const auto small_limit = unequal.node("b").context()->memory->report().limit;
+  EXPECT_LT(small_limit, unequal.node("a").context()->memory->report().limit);
+  EXPECT_EQ(unequal.node("a").context()->entity_host->backlog_share(), backlog_share(small_limit));
 }
 
 }  // namespace

@@ -123,7 +123,7 @@ TEST_P(PartitionBoundary, ADiscardedRunOfATaskDoesNotMoveItsCursor) {
 TEST_P(PartitionBoundary, ATaskRunsAlthoughItsNodeRestartsWithinEachInterval) {
   unsigned runs = 0;
   const auto patient_bank = [&] {
-    return service{"bank"}.every(20s, [&](records<Account>&) { ++runs; });
+    return careless_bank().every(20s, [&](records<Account>&) { ++runs; });
   };
   simulated_cluster restless{{.nodes = 1, .replication = GetParam()}, patient_bank};
   for (int i = 0; i < 3; ++i) {

@@ -107,9 +107,11 @@ class dispatch_environment {
   virtual bool is_reported_full(std::string_view /*service*/, const std::string& /*entity*/) const {
     return false;
   }
-  /// See backlog_table::find_full_service_behind(). `sender` is an owner_name() in this service.
-  virtual std::string find_full_service_behind(std::string_view /*service*/,
-                                               std::string_view /*sender*/) const {
+  /// See backlog_table::find_full_service_behind(). The message goes from `sender` in this service
+  /// to `receiver` in `service`. Both are owner_name()s.
+  virtual std::string find_full_service_behind(std::string_view /*sender*/,
+                                               std::string_view /*service*/,
+                                               std::string_view /*receiver*/) const {
     return {};
   }
   /// See flow_admission.

@@ -645,7 +645,8 @@ void entity_transaction::check_backlog(const staged_message& staged) {
       environment_.is_reported_full(staged.to.service, receiver))
     refuse(staged.to.service, "receiver's");
   // Neither will the handlers of the messages that it causes in further services.
-  const auto full_service = environment_.find_full_service_behind(staged.to.service, owner());
+  const auto full_service =
+      environment_.find_full_service_behind(owner(), staged.to.service, receiver);
   if (!full_service.empty()) refuse(full_service, "sender's or the service's");
 }
 

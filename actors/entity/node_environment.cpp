@@ -161,11 +161,13 @@ bool node_environment::is_reported_full(std::string_view service, const std::str
   return host_.node().observed->backlogs.is_entity_full(service, entity);
 }
 
-std::string node_environment::find_full_service_behind(std::string_view service,
-                                                       std::string_view sender) const {
+std::string node_environment::find_full_service_behind(std::string_view sender,
+                                                       std::string_view service,
+                                                       std::string_view receiver) const {
   const auto& backlogs = host_.node().observed->backlogs;
   if (!backlogs.is_any_full()) return {};
-  return backlogs.find_full_service_behind(service, origin_name(origin_id(owner_.name(), sender)));
+  const auto origin = origin_id(owner_.name(), sender, service, receiver);
+  return backlogs.find_full_service_behind(service, origin_name(origin));
 }
 
 bool node_environment::admits_request(const std::string& entity) const {

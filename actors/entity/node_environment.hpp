@@ -32,8 +32,8 @@ class node_environment final : public dispatch_environment {
   bool has_backlog_room(std::string_view service, std::string_view destination,
                         std::string_view entity) const override;
   bool is_reported_full(std::string_view service, const std::string& entity) const override;
-  std::string find_full_service_behind(std::string_view service,
-                                       std::string_view sender) const override;
+  std::string find_full_service_behind(std::string_view sender, std::string_view service,
+                                       std::string_view receiver) const override;
   bool admits_request(const std::string& entity) const override;
   void count_opened_request(const std::string& entity) override;
   bool remembers_crashes() const override;

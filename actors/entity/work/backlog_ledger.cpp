@@ -5,6 +5,8 @@
 #include "actors/entity/work/stored_work.hpp"
 #include "runtime/core/records/key_hash.hpp"
 
+#include <fmt/format.h>
+
 namespace understudy::entities {
 
 namespace {
@@ -51,13 +53,16 @@ std::uint64_t backlog_overhead_bytes(const hidden_key& key, std::string_view ent
 
 }  // namespace
 
-std::uint64_t origin_id(std::string_view service, std::string_view owner) {
-  return key_hash(std::string{service}.append("/").append(owner));
+std::uint64_t origin_id(std::string_view from_service, std::string_view sender,
+                        std::string_view to_service, std::string_view receiver) {
+  return key_hash(fmt::format("{}/{}{}/{}", from_service, sender, to_service, receiver));
 }
 
 std::uint64_t origin_of(message::StoredMessage::Reader sent) {
   if (sent.getOrigin() != 0) return sent.getOrigin();
-  return origin_id(sent.getSender().getService().cStr(), owner_at(sent.getSender()));
+  const auto from = sent.getSender();
+  const auto to = sent.getReceiver();
+  return origin_id(from.getService().cStr(), owner_at(from), to.getService().cStr(), owner_at(to));
 }
 
 std::string origin_name(std::uint64_t id) {
@@ -85,13 +90,14 @@ void backlog_ledger::update(std::uint32_t partition, const hidden_key& key,
   const bool has_arrived = key.section == section::aside || key.section == section::dead;
   const auto entity = owner_at(has_arrived ? deciding_entity(*work) : work->getSender());
   const auto origin = work->getOrigin() != 0 ? origin_name(work->getOrigin()) : std::string{};
+  const bool counts_for_entity = origin.empty() || is_small(origin);
   const charge added{.destination = hash_(destination),
-                     .entity = hash_(entity),
+                     .entity = counts_for_entity ? hash_(entity) : 0,
                      .origin = origin.empty() ? 0 : hash_(origin),
                      .bytes = value->size() + backlog_overhead_bytes(key, entity)};
   charges.emplace(id, added);
   by_destination_[added.destination] += added.bytes;
-  by_entity_[added.entity] += added.bytes;
+  if (added.entity != 0) by_entity_[added.entity] += added.bytes;
   if (added.origin != 0) by_entity_[added.origin] += added.bytes;
   by_partition_[partition] += added.bytes;
   bytes_ += added.bytes;
@@ -101,12 +107,13 @@ void backlog_ledger::update(std::uint32_t partition, const hidden_key& key,
   if (added.origin != 0) note_if_large(origin);
 }
 
+bool backlog_ledger::is_small(std::string_view holder) const {
+  return usage(/*destination=*/"", holder).of_entity < bytes_ / largest_holders_max;
+}
+
 void backlog_ledger::note_if_large(const std::string& entity) {
-  const auto is_small = [this](const std::string& each) {
-    return usage(/*destination=*/"", each).of_entity < bytes_ / largest_holders_max;
-  };
   if (is_small(entity) || !largest_holders_.insert(entity).second) return;
-  std::erase_if(largest_holders_, is_small);
+  std::erase_if(largest_holders_, [this](const std::string& each) { return is_small(each); });
 }
 
 void backlog_ledger::reset(std::uint32_t partition) {
@@ -132,7 +139,7 @@ void backlog_ledger::refund(std::uint32_t partition, const charge& ended) {
     if (total == 0) held.erase(name);
   };
   subtract(by_destination_, ended.destination);
-  subtract(by_entity_, ended.entity);
+  if (ended.entity != 0) subtract(by_entity_, ended.entity);
   if (ended.origin != 0) subtract(by_entity_, ended.origin);
   by_partition_[partition] -= ended.bytes;
   bytes_ -= ended.bytes;

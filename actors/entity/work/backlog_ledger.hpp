@@ -10,8 +10,10 @@
 /// | a message that is set aside | `aside_destination` | the receiver |
 /// | any other dead letter | `dead_letter_destination` | the receiver |
 ///
-/// The handlers of messages are never refused, so a record also counts for its *origin*: the entity
-/// whose call, timer or step has begun the chain of messages that has led to the record.
+/// The handlers of messages are never refused, so a record also counts for its *origin*: the sender
+/// and the receiver of the first message in the chain that has led to it. Once an origin holds
+/// much, its records count for it alone, so that it cannot use up the room of an entity that others
+/// share.
 ///
 /// Timers do not count. Like rows, they are data that an entity keeps on purpose.
 
@@ -35,9 +37,10 @@ inline constexpr std::string_view fan_out_destination = "fan-outs";
 inline constexpr std::string_view aside_destination = "set aside";
 inline constexpr std::string_view dead_letter_destination = "dead letters";
 
-/// Returns the id of an entity in its role as an origin.
-std::uint64_t origin_id(std::string_view service, std::string_view owner);
-/// Returns the origin_id() of the entity at the start of the chain that has led to `sent`.
+/// Returns the id of the origin with the given services and owner_name()s.
+std::uint64_t origin_id(std::string_view from_service, std::string_view sender,
+                        std::string_view to_service, std::string_view receiver);
+/// Returns the origin_id() of the first message in the chain that has led to the message `sent`.
 std::uint64_t origin_of(message::StoredMessage::Reader sent);
 /// Returns the name under which the ledger counts an origin. It differs from each owner_name().
 std::string origin_name(std::uint64_t id);
@@ -67,13 +70,14 @@ class backlog_ledger {
   /// What one record has added. The commit hook does not report the value of an erased record.
   struct charge {
     std::uint64_t destination = 0;
-    std::uint64_t entity = 0;
-    std::uint64_t origin = 0;  ///< 0 if the sender is the origin.
+    std::uint64_t entity = 0;  ///< 0 if the record counts for its origin alone.
+    std::uint64_t origin = 0;  ///< 0 unless the handler of a message has sent the record.
     std::uint64_t bytes = 0;
   };
   /// Bytes by the hash of a name, which takes less memory than the name. Has no entry of 0.
   using totals = std::unordered_map<std::uint64_t, std::uint64_t>;
 
+  bool is_small(std::string_view holder) const;
   void note_if_large(const std::string& entity);
   void refund(std::uint32_t partition, const charge& ended);
 

@@ -31,6 +31,37 @@ TEST(BacklogLedger, CountsASmallRowWithItsOverheadUntilItIsErasedOrReset) {
   EXPECT_EQ(ledger.usage("shop/rows", owner_name("order", "o-1")).of_entity, 0U);
 }
 
+/// Stores 100 effects of one exporter, whose origins `origin_of_row` gives.
+backlog_ledger exports_of(const std::function<std::uint64_t(int)>& origin_of_row) {
+  backlog_ledger ledger{1};
+  for (int i = 0; i < 100; ++i) {
+    const auto row = serialize<message::StoredMessage>([&](auto sent) {
+      set_address(sent.initSender(), {"shop", "exporter"}, "shared");
+      sent.setEffectId("id");
+      sent.setOrigin(origin_of_row(i));
+    });
+    const auto name = "shop/rows/1800000000000-00000001-" + std::to_string(i);
+    ledger.update(0, {0, section::effect, name}, row);
+  }
+  return ledger;
+}
+
+TEST(BacklogLedger, BlamesASharedEntityOnlyIfNoOriginStandsOut) {
+  const auto exporter = owner_name("exporter", "shared");
+  const auto of_one = exports_of([](int) { return 7; });
+  EXPECT_EQ(of_one.usage("", origin_name(7)).of_entity, of_one.bytes());
+  EXPECT_LT(of_one.usage("", exporter).of_entity, of_one.bytes() / 10);
+
+  const auto of_many = exports_of([](int i) { return i + 1; });
+  EXPECT_GT(of_many.usage("", exporter).of_entity, of_many.bytes() / 10 * 9);
+}
+
+TEST(BacklogLedger, TellsTheReceiversOfOneGatewayApart) {
+  const auto gateway = owner_name("gateway", "");
+  EXPECT_NE(origin_id("shop", gateway, "shop", owner_name("order", "hot")),
+            origin_id("shop", gateway, "shop", owner_name("order", "sound")));
+}
+
 TEST(BacklogRules, RefuseTheHolderWhileTheNextHasRoom) {
   constexpr std::uint64_t share = 3200;
   EXPECT_TRUE(has_backlog_room(share, {1049, 1049, 1049, 1049}));

@@ -19,7 +19,7 @@ status request_from_capnp(std::string_view bytes, const service::request_type& t
 /// Like to_bounded_json(). Throws kj::Exception if `value` is malformed or has an AnyPointer.
 std::optional<std::string> to_bounded_capnp(capnp::DynamicStruct::Reader value,
                                             std::size_t bytes_max);
-/// Decodes the Base64 of a URL, a header or an event. Returns "" for invalid text.
+/// Decodes a message from a URL or an event. Returns "", which is no message, for invalid Base64.
 std::string from_base64(std::string_view text);
 
 }  // namespace understudy

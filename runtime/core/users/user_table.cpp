@@ -4,11 +4,11 @@
 #include "runtime/core/config/toml_file.hpp"
 #include "runtime/core/records/key_set.hpp"
 #include "runtime/core/strings.hpp"
-#include "runtime/core/transport/capnp_body.hpp"
 #include "runtime/core/users/secret_mask.hpp"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <kj/encoding.h>
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
 #include <openssl/sha.h>
@@ -275,7 +275,9 @@ credentials parse_authorization(std::string_view header) {
   // The value is "NAME:SECRET" in padded Base64.
   constexpr std::size_t value_bytes_max = 1024;
   if (value.size() > value_bytes_max || value.size() % 4 != 0) return {};
-  const auto decoded = from_base64(value);
+  const auto bytes = kj::decodeBase64({value.data(), value.size()});
+  if (bytes.hadErrors) return {};
+  const std::string decoded{bytes.begin(), bytes.end()};
   const auto colon = decoded.find(':');
   if (colon == decoded.npos) return {};
   return {decoded.substr(0, colon), decoded.substr(colon + 1)};

@@ -122,9 +122,10 @@ class LimitedCluster(Cluster):
         before = len(self.keys)
         self.for_all(self.keys[::2], lambda key: [b"DEL", key])
         del self.keys[::2]
-        # A slow node may need more than one round to free the memory.
-        self.wait_until(f"three quarters of the former {before} keys to fit",
-                        lambda: self.fill() or len(self.keys) >= before * 3 // 4)
+        # A slow node may need more than one round to free the memory. Without reuse, only half of the keys would fit.
+        # All of them need not, because a leader's buffers can take half of what was freed under a small limit.
+        self.wait_until(f"two thirds of the former {before} keys to fit",
+                        lambda: self.fill() or len(self.keys) >= before * 2 // 3)
 
     def catch_up(self):
         # If c has been the leader, the entries that its successor has queued for it may suffice.

@@ -59,7 +59,7 @@ struct forwarder : entity<Exporter> {
 };
 
 /// The route `otherServices` leads from an intake over a courier to a forwarder, each in a service
-/// of its own. All intakes share one courier.
+/// of its own. The intakes with a number have a courier each, and the others share one.
 struct courier : entity<Exporter> {
   using messages = list<Ship>;
   void on(Ship::Reader row) { send(ref<forwarder>{row.getSender()}, row); }
@@ -67,7 +67,11 @@ struct courier : entity<Exporter> {
 
 struct intake : entity<Exporter> {
   using requests = list<Ship>;
-  void on(Ship::Reader row) { send(ref<courier>{"shared"}, row); }
+  void on(Ship::Reader row) {
+    const std::string own{key()};
+    const bool is_number = own.find_first_not_of("0123456789") == std::string::npos;
+    send(ref<courier>{is_number ? own : "shared"}, row);
+  }
 };
 
 struct origin : entity<Exporter> {

@@ -34,7 +34,8 @@ enum class strategy : unsigned char {
 };
 
 /// Limits the restart intensity. The supervisor tolerates `restarts_max` restarts within `window`,
-/// and terminates with an error if another restart is needed.
+/// and terminates with an error if another restart is needed, or if a child fails at once after
+/// twice as many failures in a row.
 struct restart_policy {
   std::size_t restarts_max = 5;
   duration window = std::chrono::seconds{10};

@@ -217,8 +217,13 @@ void supervisor::on_child_failed(std::size_t index, const caf::error& reason) {
   }
   if (may_escalate && !window_.record_restart(now())) return escalate(index, reason);
 
-  // Plan the restart, and tell the operator.
+  // After earlier failures, the backoff alone keeps the restarts of a child below that frequency.
   const auto attempt = entry.streak.record_failure(policy_, entry.started_at, now());
+  const bool has_failed_at_once = now() - entry.started_at < policy_.window / 10;
+  if (may_escalate && has_failed_at_once && attempt / 2 > policy_.restarts_max)
+    return escalate(index, reason);
+
+  // Plan the restart, and tell the operator.
   const auto delay = entry.streak.delay(policy_, node().ports.random->next());
   const supervision::planned_restart next{name_, entry.spec.name,
                                           exit_reason_text(system(), reason), attempt, delay};

@@ -168,6 +168,18 @@ TEST_F(SupervisorStop, ToleratesRestartsThatAreFarApart) {
   EXPECT_FALSE(exit_reason);
 }
 
+TEST_F(SupervisorStop, EscalatesWhenOnlyTheBackoffKeepsTheRestartsApart) {
+  auto spec = make_spec(world.node(), script, "a");
+  spec.policy = {.restarts_max = 3, .backoff_min = seconds{8}, .backoff_max = seconds{8}};
+  start(std::move(spec));
+  crash(child("a"));
+  script->failing_starts["a"] = 100;
+  world.advance(seconds{20});
+  EXPECT_FALSE(exit_reason);
+  world.advance(seconds{60});
+  EXPECT_TRUE(exit_reason);
+}
+
 TEST_F(SupervisorStop, EscalatesWhenInitialStartFails) {
   script->failing_starts["b"] = 1;
   auto spec = make_spec(world.node(), script, "abc");

@@ -426,6 +426,7 @@ class service {
       const auto margin = interval / 16;
       return margin + first_delay(now_ms + margin.count());
     }
+    /// Returns true if the runs fall on multiples of the interval on the clock.
     bool is_aligned() const { return interval > std::chrono::seconds{1}; }
   };
 

@@ -111,7 +111,6 @@ std::vector<std::string> view_cell::nodes_behind(std::uint64_t version, node_id 
   const std::lock_guard lock{mutex_};
   std::vector<std::string> names;
   for (const auto& each : current_->nodes) {
-    if (current_->is_revoked(each)) continue;  // It can never confirm a change.
     // A peer that has sent no heartbeat yet counts as having no view.
     std::uint64_t known = 0;
     if (each.id == self)

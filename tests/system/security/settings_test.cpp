@@ -288,7 +288,7 @@ TEST_F(Revocation, CutsOffAStolenNodeThatCannotBeRemovedYet) {
   auto options = token();
   options.insert(options.end(), {"--join", "127.0.0.1:" + std::to_string(cluster.link_port("c"))});
   EXPECT_THAT(failed_join("d", options), HasSubstr("the peer's key was revoked"));
-  EXPECT_EQ(cluster.operate("nodes token --revoke-all").code, 0) << "c can never confirm it";
+  EXPECT_THAT(cluster.operate("nodes token --revoke-all").output, HasSubstr("not confirmed by c"));
   wipe("c");
   cluster.authority.issue_node("c");
   cluster.start("c");
@@ -326,8 +326,9 @@ TEST_F(Revocation, CoversTheKeyFromATokenAndNamesTheNodesThatAreBehind) {
   ASSERT_TRUE(prints("status", "healthy: all 4 nodes"));
   const auto key = view_of("d").find(node_id_of("d"))->key_hash;
   stop("c");
-  EXPECT_THAT(cluster.operate("nodes remove d --no-wait").output,
-              HasSubstr("warning: c has not confirmed"));
+  const auto removal = cluster.operate("nodes remove d --no-wait");
+  EXPECT_EQ(removal.code, 1);
+  EXPECT_THAT(removal.output, HasSubstr("not confirmed by c"));
   cluster.start("c");
   ASSERT_TRUE(eventually([&] { return view_of("a").find(node_id_of("d")) == nullptr; }));
   EXPECT_THAT(view_of("a").revoked_keys, testing::Contains(key));

@@ -318,7 +318,6 @@ int change_membership(const cluster_config& config, const nodes_options& options
     const auto confirmed = require_confirmation(behind);
     return confirmed ? exit_ok : report_failure(confirmed.error().text);
   }
-  warn_of_nodes_behind(behind);
   if (options.action == "undrain") {
     print_line("{} is active, and receives replicas again; follow the moves with: nodes list",
                options.name);
@@ -327,8 +326,12 @@ int change_membership(const cluster_config& config, const nodes_options& options
   print_line("{} is {}; {}", options.name, options.action == "drain" ? "draining" : "leaving",
              options.no_wait ? "follow the moves with: nodes list"
                              : "the moves continue if you interrupt this command");
-  return options.no_wait ? exit_ok
-                         : departure_watcher{config, options, reply.getViewVersion()}.wait();
+  const int code =
+      options.no_wait ? exit_ok : departure_watcher{config, options, reply.getViewVersion()}.wait();
+
+  // With TLS, a removal revokes the node's keys, which a node that is behind still trusts.
+  const auto confirmed = require_confirmation(behind);
+  return confirmed ? code : report_failure(confirmed.error().text);
 }
 
 /// Runs `pause`, `resume` or `cancel`.

@@ -71,6 +71,8 @@ struct SyncStatus {
   directoryId @27 :UInt64;  # The id of the sender's data directory. See former_member_mark.hpp.
   snapshotTicket @28 :UInt64;
   # Not 0 while the sender's own snapshot is due or in progress. The lowest ticket has the turn.
+  groupHasServed @29 :Bool;
+  # True if the sender's directory proves that the partition has served, even if it is incomplete.
 
   struct Horizon {
     # Which renewals of another replica the sender may lack. See crdt::peer_horizon.

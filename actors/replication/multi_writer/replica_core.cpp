@@ -72,10 +72,10 @@ replica_core::replica_core(node_actor& self, const group& replica_group, events 
   open(/*quarantine=*/false);
 }
 
-replica_core::components::components(replica_core& core, std::unique_ptr<store> opened)
+replica_core::components::components(replica_core& core, opened_files opened)
     : backlog(core.self_.node()),
-      data(std::move(opened)),
-      replication(core.self_, core.group_, *data, backlog),
+      data(std::move(opened.data)),
+      replication(core.self_, core.group_, *data, backlog, opened.has_lost_log),
       compactor(*data, core.group_.limits, core.self_.node().ports.clock,
                 core.self_.node().disk_space),
       feed(core.self_.shared_node(), core.group_.service.name(), core.group_.partition,
@@ -163,11 +163,9 @@ void replica_core::open(bool quarantine) {
         }
         auto data = store::open(ports, node, replica_group);
         if (!data) return data.error();
-        if (replica_group.existing || (*data)->log().was_initialized())
-          return opened_files{std::move(*data), replica_group.existing};
+        if ((*data)->log().was_initialized()) return opened_files{std::move(*data)};
 
-        // The log looks like that of a new group. But a repair needs a peer with data, so files
-        // that were set aside prove that the group has served.
+        // The log looks like that of a new group, unless an earlier one has been set aside.
         const auto set_aside = list_quarantines(*ports.disk, directory);
         if (!set_aside) return set_aside.error();
         return opened_files{std::move(*data), !(*set_aside).empty()};
@@ -195,8 +193,7 @@ void replica_core::on_opened(result<opened_files> opened) {
   }
 
   // Connect the store to this actor, and pass on the conflicts that the replay has found.
-  open_ = std::make_unique<components>(*this, std::move((*opened).data));
-  has_existed_ = (*opened).has_existed;
+  open_ = std::make_unique<components>(*this, std::move(*opened));
   open_->data->requests().keys().charge_to(memory_account_of(&self_.node()));
   open_->data->attach(
       self_.handle(),
@@ -274,9 +271,8 @@ replica_admission replica_core::admit_opened(const peer_table::summary& peers,
     facts.are_merged = open_->move.has_merged() || (peers.unmerged.empty() && facts.have_data);
   }
   const bool is_replica = role() == replica_role::replica;
-  // Only a replica that serves creates entries, so even one entry proves that the group has served.
-  const bool has_existed = has_existed_ || group_.assignment.is_bootstrapped ||
-                           !open_->data->records().applied().empty();
+  const bool has_existed = group_.existing || group_.assignment.is_bootstrapped ||
+                           open_->replication.proves_group_has_served() || peers.group_has_served;
   return admit(past, {is_replica, has_existed, is_recovering}, facts);
 }
 

@@ -107,12 +107,12 @@ class replica_core {
  private:
   struct opened_files {
     std::unique_ptr<store> data;
-    bool has_existed = false;
+    bool has_lost_log = false;
   };
 
   /// The components that exist once the store is open.
   struct components {
-    components(replica_core& core, std::unique_ptr<store> opened);
+    components(replica_core& core, opened_files opened);
 
     log_backlog backlog;
     std::unique_ptr<store> data;
@@ -170,7 +170,6 @@ class replica_core {
   timer tick_timer_;
   bool quiescent_ = false;  ///< True if that timer uses the quiescent interval.
   timer flush_timer_;
-  bool has_existed_ = false;   ///< See assignment_facts.
   bool snapshotting_ = false;  ///< True while a timer paces the chunks of a local snapshot.
   bool disk_full_ = false;     ///< The state of the disk in the last event.
 };

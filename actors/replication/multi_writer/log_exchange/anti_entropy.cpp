@@ -35,11 +35,12 @@ constexpr std::size_t linger_bytes_max = 32u << 10;
 }  // namespace
 
 anti_entropy::anti_entropy(node_actor& self, const group& replica_group, store& local_store,
-                           log_backlog& backlog)
+                           log_backlog& backlog, bool has_lost_log)
     : self_(self),
       group_(replica_group),
       store_(local_store),
       backlog_(backlog),
+      has_lost_log_(has_lost_log),
       peers_(self.node(), replica_group, local_store, history_),
       causal_buffer_(self.node(), local_store) {
   open_channels();
@@ -261,6 +262,7 @@ void anti_entropy::send_status(channel& to) {
 
     // Its condition.
     status.setInitialized(log.reports_initialized());
+    status.setGroupHasServed(proves_group_has_served());
     status.setServing(serving_);
     status.setQuiescent(quiescent_);
     status.setOutdated(outdated_);

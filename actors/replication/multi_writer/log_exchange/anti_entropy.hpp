@@ -29,8 +29,9 @@ namespace understudy::multi_writer {
 
 class anti_entropy {
  public:
+  /// `has_lost_log` tells that an earlier log of this directory was set aside or deleted.
   anti_entropy(node_actor& self, const group& replica_group, store& local_store,
-               log_backlog& backlog);
+               log_backlog& backlog, bool has_lost_log);
 
   const peer_table& peers() const { return peers_; }
   peer_table& peers() { return peers_; }
@@ -39,6 +40,11 @@ class anti_entropy {
   replication_progress progress() const;
   /// Returns the first entry_sender::progress() that has work.
   progress_mark send_progress() const;
+  /// Returns true if this directory proves that the group has served. Only a replica that serves
+  /// creates entries, and only the data of a peer lets a replica set its log aside.
+  bool proves_group_has_served() const {
+    return has_lost_log_ || !store_.records().applied().empty();
+  }
   /// Returns true if peers may fetch a snapshot of this replica.
   bool may_provide_snapshots() const;
   /// Returns true if this replica may start a task, a timer, an effect or a delivery now, and tells
@@ -125,6 +131,7 @@ class anti_entropy {
   const group& group_;
   store& store_;
   log_backlog& backlog_;
+  const bool has_lost_log_;
   heartbeat_history history_;
   peer_table peers_;
   work_gate gate_{self_.node(), store_, peers_, history_};

@@ -127,6 +127,7 @@ void peer_table::update_flags(peer_state& remote, message::SyncStatus::Reader st
   remote.directory_id = status.getDirectoryId();
   if (remote.initialized != status.getInitialized()) remote.adoption_vector.reset();
   remote.initialized = status.getInitialized();
+  remote.group_has_served = status.getGroupHasServed();
   remote.serving = status.getServing();
   remote.disk_full = status.getDiskFull();
   remote.reserve_exhausted = status.getReserveExhausted();
@@ -320,6 +321,7 @@ peer_table::summary peer_table::summarize() const {
       continue;
     }
     if (each.initialized) ++all.initialized;
+    if (each.group_has_served) all.group_has_served = true;
     if (serves) ++all.serving;
     if (each.acked_heartbeat > 0 && is_replica) ++all.acked;
     const bool covered = store_.log().durable_vector().covers(*each.first_contact_vector);

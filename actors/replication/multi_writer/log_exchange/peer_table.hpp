@@ -56,6 +56,7 @@ struct peer_state {
   std::uint64_t answered_round = 0;   ///< See peer_progress::answered_round.
 
   bool initialized = false;
+  bool group_has_served = false;  ///< See SyncStatus.groupHasServed.
   bool serving = false;
   bool disk_full = false;
   bool reserve_exhausted = false;
@@ -147,6 +148,7 @@ class peer_table {
     bool caught_up = true;
     bool caught_up_with_reachable = true;  ///< Like `caught_up`, but ignores unreachable peers.
     bool rollback_reported = false;        ///< True if a peer detected a local disk rollback.
+    bool group_has_served = false;         ///< True if a contacted peer has proof of that.
     std::vector<node_id> uncontacted = {};
     std::size_t reachable = 0;    ///< The number of reachable replicas.
     std::size_t initialized = 0;  ///< The number of contacted peers that have data.

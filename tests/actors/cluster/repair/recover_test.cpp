@@ -370,6 +370,26 @@ TEST(Recover, IsNeededIfAFounderHasCopiedSomeEntriesButNeverServed) {
   EXPECT_EQ(run.await_healthy(), "");
 }
 
+// Node c has founded the cluster and has no entry, so only its peers know the partition's past.
+TEST(Recover, IsNeededIfAFounderHasNeverServedAndItsPeersHaveLostTheirLogs) {
+  operated_cluster run{options_for(replication_pattern::leaderless, 5, 5)};
+  run.fill(40);
+  run.crash({"c", "d", "e"});
+  const auto restart_without = [&run](const char* name, const std::string& directory) {
+    auto files = run.node(name).disk().back_up();
+    std::erase_if(files, [&](const auto& each) { return each.first.starts_with(directory); });
+    run.node(name).disk().restore(files, /*copied=*/false);
+    run.node(name).start();
+  };
+  restart_without("c", "courier/replicas/partitions/2/");
+  restart_without("d", "courier/replicas/partitions/2/log/");
+  restart_without("e", "courier/replicas/partitions/2/log/");
+  EXPECT_EQ(run.await_status("no node has any data of courier", 20s), "");
+  EXPECT_THAT(run.console.recover({}), HasSubstr("courier/2"));
+  EXPECT_EQ(run.await([&] { return run.row(2).is_bootstrapped ? "" : "no replica has started"; }),
+            "");
+}
+
 // Node d has last heard that e is empty too.
 TEST(Recover, LeavesAPartitionWhoseDataHasReturnedBehindACutLink) {
   auto options = options_for(replication_pattern::leaderless, 5, 5);

@@ -5,7 +5,6 @@
 
 #include "actors/heartbeat/speed_rules.hpp"
 #include "actors/replication/multi_writer/reporting.hpp"
-#include "actors/replication/replica/leader_tracker.hpp"
 #include "actors/replication/replica/replica_position.hpp"
 #include "actors/replication/replica/requests/client_messages.hpp"
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
@@ -638,11 +637,9 @@ void replica_core::run_export_step(const export_snapshot& request) {
 replica_facts replica_core::collect_facts(const routing_facts& routing) const {
   const bool is_only_copy_damaged =
       phase_ == replica_phase::damaged && admit_damaged() == replica_admission::await_operator;
-  // After a forced recovery, the replicas need a moment to start empty.
   const bool stays_empty =
-      open_ && time_in_phase() >= election_grace(self_.node().timing) &&
-      admit_opened(open_->replication.peers().summarize(), /*is_recovering=*/false) ==
-          replica_admission::await_operator;
+      open_ && admit_opened(open_->replication.peers().summarize(),
+                            group_.assignment.is_recovering()) == replica_admission::await_operator;
   replica_facts facts{.node = self_.node().id,
                       .phase = is_merging() ? replica_phase::catching_up : phase_,
                       .is_only_copy_lost = is_only_copy_damaged || stays_empty,

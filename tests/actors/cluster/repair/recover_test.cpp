@@ -390,6 +390,16 @@ TEST(Recover, IsNeededIfAFounderHasNeverServedAndItsPeersHaveLostTheirLogs) {
             "");
 }
 
+TEST(Recover, WorksAsSoonAsTheReplicasHaveFoundThemselvesEmpty) {
+  auto options = options_for(replication_pattern::leaderless, 5, 5);
+  options.replicas = 2;
+  operated_cluster run{options};
+  for (const auto* name : {"d", "e"}) run.node(name).restart_empty();
+  ASSERT_EQ(run.await_status("no node has any data", 20s), "");
+  EXPECT_THAT(run.console.recover({}), HasSubstr("courier/3 has no surviving replica"));
+  EXPECT_EQ(run.await_healthy(), "");
+}
+
 // Node d has last heard that e is empty too.
 TEST(Recover, LeavesAPartitionWhoseDataHasReturnedBehindACutLink) {
   auto options = options_for(replication_pattern::leaderless, 5, 5);

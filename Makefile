@@ -21,7 +21,7 @@ PROGRAMS = kv auction orders chat counter embedded serials tags throttle workers
 
 # Package names of Debian 12 and 13. Each target installs only what it needs.
 RUN_PACKAGES = g++ cmake ninja-build pkg-config ccache libcaf-dev capnproto libcapnp-dev libxxhash-dev libtomlplusplus-dev \
-  libboost-dev libcli11-dev nlohmann-json3-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
+  libboost-dev libcli11-dev nlohmann-json3-dev libsimdjson-dev libfmt-dev prometheus-cpp-dev librocksdb-dev \
   libnl-route-3-dev libmimalloc-dev libssl-dev libcurl4-openssl-dev libjs-chart.js redis-tools
 BALANCE_PACKAGES = libldns-dev
 CHAT_PACKAGES = libjwt-dev

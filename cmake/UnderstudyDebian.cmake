@@ -42,7 +42,7 @@ set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libunderstudy-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)
 # The CMake package in libcapnp-dev runs pkg-config, but does not depend on it.
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
-    ${loaded_at_run_time} capnproto libcaf-dev libcapnp-dev libfmt-dev libmimalloc-dev libssl-dev
+    ${loaded_at_run_time} capnproto libcaf-dev libcapnp-dev libfmt-dev libmimalloc-dev libsimdjson-dev libssl-dev
     libtomlplusplus-dev libxxhash-dev nlohmann-json3-dev pkg-config prometheus-cpp-dev)
 list(JOIN CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS ", " CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_RECOMMENDS "cmake, g++, libgtest-dev, make, ninja-build")

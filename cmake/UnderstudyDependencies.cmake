@@ -42,6 +42,7 @@ elseif(CapnProto_VERSION VERSION_LESS 1 AND CMAKE_CXX_COMPILER_ID MATCHES Clang 
 endif()
 find_package(fmt 9 REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
+find_package(simdjson REQUIRED)
 find_package(tomlplusplus REQUIRED)
 understudy_find_library(xxhash xxhash.h xxhash)
 understudy_require(understudy::xxhash "libxxhash is missing; install it")

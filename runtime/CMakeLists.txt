@@ -2,7 +2,8 @@
 
 # The outside client links neither CAF nor any other library of a node.
 understudy_library(core LINK understudy::messages fmt::fmt Threads::Threads
-                   LINK_PRIVATE understudy::xxhash CapnProto::kj-http OpenSSL::SSL tomlplusplus::tomlplusplus)
+                   LINK_PRIVATE understudy::xxhash CapnProto::kj-http OpenSSL::SSL tomlplusplus::tomlplusplus
+                   simdjson::simdjson ${CMAKE_DL_LIBS})
 understudy_library(client LINK understudy::core LINK_PRIVATE CapnProto::kj-http tomlplusplus::tomlplusplus)
 if(NOT UNDERSTUDY_NODE)
   return()

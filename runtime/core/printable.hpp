@@ -46,15 +46,6 @@ inline utf8_character first_character(std::string_view text) {
   return {value, size};
 }
 
-inline bool is_utf8(std::string_view text) {
-  while (!text.empty()) {
-    const auto size = first_character(text).size;
-    if (size == 0) return false;
-    text.remove_prefix(size);
-  }
-  return true;
-}
-
 /// Returns `text` as one line of valid UTF-8. Writes a line feed as \n, and each byte of any other
 /// control character or of an invalid sequence as \xNN. Keeps backslashes, so that a second call
 /// changes nothing.

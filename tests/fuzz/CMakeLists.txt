@@ -100,23 +100,26 @@ fuzz_target(tls
 fuzz_target(json
             SOURCES tests/fuzz/json_fuzz.cpp tests/fuzz/reference_json.cpp LINK us_runtime test_schemas
             PRODUCT runtime/core/json/json_decoder.cpp runtime/core/json/json_document.cpp runtime/core/json/json_encoder.cpp
+                    runtime/core/records/compiled_schema.cpp
                     runtime/core/records/unknown_fields.cpp
             SCHEMAS tests/runtime/core/json/json_test
-            LIBRARIES -lcapnp -lkj -lfmt)
+            LIBRARIES -lcapnp -lkj -lfmt -lsimdjson)
 fuzz_target(capnp
             SOURCES tests/fuzz/capnp_fuzz.cpp LINK us_runtime test_schemas
             PRODUCT runtime/core/transport/capnp_body.cpp runtime/core/records/unknown_fields.cpp runtime/core/records/record.cpp
                     runtime/core/calls/request_budget.cpp
                     runtime/core/json/json_decoder.cpp runtime/core/json/json_document.cpp runtime/core/json/json_encoder.cpp
+                    runtime/core/records/compiled_schema.cpp
             SCHEMAS tests/runtime/core/json/json_test
-            LIBRARIES -lcapnp -lkj -lfmt)
+            LIBRARIES -lcapnp -lkj -lfmt -lsimdjson)
 fuzz_target(http
             SOURCES tests/fuzz/http_fuzz.cpp LINK us_live
             PRODUCT runtime/live/net/http/request_parser.cpp runtime/core/transport/message.cpp runtime/core/transport/kj_support.cpp
                     runtime/core/json/json_decoder.cpp runtime/core/json/json_document.cpp runtime/core/json/json_encoder.cpp
+                    runtime/core/records/compiled_schema.cpp
                     runtime/core/records/unknown_fields.cpp
             SCHEMAS messages/http
-            LIBRARIES -lcapnp -lkj-http -lkj-async -lkj -lfmt)
+            LIBRARIES -lcapnp -lkj-http -lkj-async -lkj -lfmt -lsimdjson)
 fuzz_target(dns
             SOURCES tests/fuzz/dns_fuzz.cpp tests/actors/failover/active_active/dns/sample_zone.cpp LINK us_dns understudy::ldns
             PRODUCT actors/failover/active_active/dns/answer_table.cpp actors/failover/active_active/dns/respond.cpp actors/failover/active_active/dns/rotation.cpp actors/failover/active_active/dns/zone.cpp

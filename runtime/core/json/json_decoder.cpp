@@ -1,8 +1,8 @@
 // Decodes JSON into a Cap'n Proto struct, in the format that json.hpp describes.
 // 1. json_document parses the text into a flat list of values. A *position* is an index in that
 //    list.
-// 2. json_decoder walks the document and the schema together, and sets each field. Before it
-//    allocates a struct, it *charges* the size against a limit, because the input is untrusted.
+// 2. json_decoder walks the document and the compiled schema together, and sets each field. Before
+//    it allocates a struct, it *charges* the size against a limit, because the input is untrusted.
 // 3. For a client's request, check_key_fields() rejects an omitted field that the key depends on.
 //
 // The decoder's functions return false at the first error. On the way out, each level prepends its
@@ -12,6 +12,7 @@
 #include "runtime/core/json/json_document.hpp"
 #include "runtime/core/json/json_format.hpp"
 #include "runtime/core/printable.hpp"
+#include "runtime/core/records/compiled_schema.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/core/strings.hpp"
 
@@ -43,9 +44,9 @@ template <class Integer>
 constexpr integer_range range_of{std::numeric_limits<Integer>::min(),
                                  std::numeric_limits<Integer>::max()};
 
-/// Returns nullopt if `type` is not an integer type.
-std::optional<integer_range> integer_range_of(capnp::Type type) {
-  switch (type.which()) {
+/// Returns nullopt if `kind` is not an integer type.
+std::optional<integer_range> integer_range_of(value_kind kind) {
+  switch (kind) {
     case capnp::schema::Type::INT8: return range_of<std::int8_t>;
     case capnp::schema::Type::INT16: return range_of<std::int16_t>;
     case capnp::schema::Type::INT32: return range_of<std::int32_t>;
@@ -78,7 +79,7 @@ std::string describe_fields(capnp::StructSchema schema) {
 std::string describe_type(capnp::Type type, data_encoding encoding) {
   if (type.isInt64()) return "an integer (beyond 2^53 in double quotes)";
   if (type.isUInt64()) return "an integer of at least 0 (beyond 2^53 in double quotes)";
-  if (const auto range = integer_range_of(type))
+  if (const auto range = integer_range_of(type.which()))
     return fmt::format("an integer from {} to {}", range->min, range->max);
   if (encoding == data_encoding::base64) return "a Base64 string";
   if (encoding == data_encoding::hex) return "a string of hexadecimal digits";
@@ -101,13 +102,14 @@ std::string describe_type(capnp::Type type, data_encoding encoding) {
   }
 }
 
-/// Returns the field with this JSON name. A zero byte must follow `name`.
-std::optional<schema_field> find_field(capnp::StructSchema schema, std::string_view name) {
-  // Most fields have the same name in JSON, and the schema finds those by a binary search.
-  KJ_IF_MAYBE (field, schema.findFieldByName({name.data(), name.size()}))
-    if (json_format::name_of(*field) == name) return *field;
-  for (const auto renamed : schema.getFields())
-    if (json_format::name_of(renamed) == name) return renamed;
+/// Returns the index of the field with this JSON name. Most clients keep the order of the schema,
+/// so the search begins at `expected`.
+std::optional<std::size_t> find_field(const compiled_struct& layout, std::string_view name,
+                                      std::size_t expected) {
+  for (auto i = expected; i < layout.fields.size(); ++i)
+    if (layout.fields[i].json_name == name) return i;
+  for (std::size_t i = 0; i < expected; ++i)
+    if (layout.fields[i].json_name == name) return i;
   return std::nullopt;
 }
 
@@ -118,7 +120,8 @@ class json_decoder {
       : document_(document), unknown_(unknown) {}
 
   status decode(capnp::DynamicStruct::Builder out) {
-    if (read_struct(0, out)) return done{};
+    auto root = out.as<capnp::AnyStruct>();
+    if (read_struct(0, *compile_schema(out.getSchema()), root)) return done{};
 
     // The path starts with a dot, which the message omits.
     const auto where = path_.empty() ? "the request" : path_.substr(1);
@@ -127,24 +130,27 @@ class json_decoder {
 
  private:
   using kind = json_document::kind;
-  using scalar = std::optional<capnp::DynamicValue::Reader>;
+  using storage = compiled_field::storage;
+  /// The bits of a number, a Bool or an enum, or nullopt if the JSON value does not match.
+  using scalar = std::optional<std::uint64_t>;
 
-  bool read_struct(std::size_t position, capnp::DynamicStruct::Builder out) {
-    const auto schema = out.getSchema();
-    if (document_[position].type != kind::object) return mismatch(position, schema);
+  bool read_struct(std::size_t position, const compiled_struct& layout,
+                   capnp::AnyStruct::Builder& out) {
+    if (document_[position].type != kind::object) return mismatch(position, layout.schema);
 
     // Names and values alternate, so the value of the name at `at` follows at `at + 1`.
     const auto siblings_begin = assigned_.size();
+    std::size_t expected = 0;
     for (auto at = position + 1; at < document_[position].end; at = document_.after(at + 1)) {
       const auto name = document_.string(at);
-      const auto field = find_field(schema, name);
+      const auto index = find_field(layout, name, expected);
       const bool is_skipped =
-          unknown_ == unknown_fields::skip && (!field || json_format::is_embedded(*field));
+          unknown_ == unknown_fields::skip && (!index || layout.fields[*index].is_embedded);
       if (is_skipped) continue;
-      if (!field) return unknown_field(schema, name);
-      if (!assign_once(*field, siblings_begin)) return false;
-      if (!read_value(at + 1, field->getType(), out, *field))
-        return within(fmt::format(".{}", name));
+      if (!index) return unknown_field(layout.schema, name);
+      if (!assign_once(layout, *index, siblings_begin)) return false;
+      if (!read_field(at + 1, layout, *index, out)) return within(fmt::format(".{}", name));
+      expected = *index + 1;
     }
 
     // This object is finished, so only the fields of the enclosing objects remain.
@@ -152,105 +158,120 @@ class json_decoder {
     return true;
   }
 
-  /// Fails if `field` would overwrite an earlier member of the same object.
-  bool assign_once(const schema_field& field, std::size_t siblings_begin) {
-    const bool is_in_union = json_format::is_union_member(field);
-    for (auto i = siblings_begin; i < assigned_.size(); ++i) {
-      if (assigned_[i] == field)
-        return fail(fmt::format("has the field {} twice", json_format::name_of(field)));
-      if (is_in_union && json_format::is_union_member(assigned_[i]))
+  /// Fails if the field `index` would overwrite an earlier member of the same object.
+  bool assign_once(const compiled_struct& layout, std::size_t index, std::size_t siblings_begin) {
+    const auto& name = layout.fields[index].json_name;
+    for (const auto earlier : std::span{assigned_}.subspan(siblings_begin)) {
+      if (earlier == index) return fail(fmt::format("has the field {} twice", name));
+      if (std::min(earlier, index) >= layout.union_start)
         return fail(fmt::format("has both {} and {}, but a union takes only one member",
-                                json_format::name_of(assigned_[i]), json_format::name_of(field)));
+                                layout.fields[earlier].json_name, name));
     }
-    assigned_.push_back(field);
+    assigned_.push_back(index);
     return true;
   }
 
-  /// Stores the value at `position` in a field of a struct, or in an element of a list.
-  template <class Parent, class Slot>
-  bool read_value(std::size_t position, capnp::Type type, Parent& parent, const Slot& slot) {
-    if (type.isStruct()) return read_nested(position, type.asStruct(), parent, slot);
-
-    if (type.isList()) {
-      const auto element = type.asList().getElementType();
-      const auto size = document_[position].size;
-      if (element.isAnyPointer() || element.isInterface()) return mismatch(position, element);
-      if (document_[position].type != kind::array) return mismatch(position, type);
-
-      // Each `{}` becomes a whole struct, so a short text could allocate much memory.
-      if (element.isStruct() && !charge(element.asStruct(), size)) return false;
-      return read_list(position, element,
-                       parent.init(slot, size).template as<capnp::DynamicList>());
-    }
-
-    const auto encoding = type.isData() ? json_format::encoding_of(slot) : data_encoding::plain;
-    const auto value = read_scalar(position, type, encoding);
-    if (!value) return mismatch(position, type, encoding);
-    parent.set(slot, *value);
-    return true;
-  }
-
-  /// Reads a struct or a group into a field of `parent`.
-  bool read_nested(std::size_t position, capnp::StructSchema schema,
-                   capnp::DynamicStruct::Builder& parent, const schema_field& field) {
-    // A union may select a member whose pointer is null.
-    const bool is_pointer = field.getProto().isSlot();
-    const bool is_null = document_[position].type == kind::null;
-    if (is_pointer && is_null && json_format::is_union_member(field)) {
-      parent.clear(field);  // Also selects the member.
-      return true;
-    }
+  bool read_field(std::size_t position, const compiled_struct& layout, std::size_t index,
+                  capnp::AnyStruct::Builder& out) {
+    const auto& field = layout.fields[index];
+    const bool is_member = index >= layout.union_start;
+    if (is_member) layout.discriminant.set(out, index - layout.union_start);
 
     // A group lies inside its parent, and so takes no further memory.
-    if (is_pointer && !charge(schema, 1)) return false;
-    return read_struct(position, parent.init(field).as<capnp::DynamicStruct>());
+    if (field.place == storage::group) return read_struct(position, *field.target, out);
+    if (field.place == storage::pointer) {
+      // A union may select a struct whose pointer is null.
+      const bool is_null = document_[position].type == kind::null;
+      if (is_member && is_null && field.kind == value_kind::STRUCT) return true;
+      return read_pointer(position, field, out.getPointerSection()[field.pointer_index]);
+    }
+
+    const auto bits = read_scalar(position, field);
+    if (!bits) return mismatch(position, field.type);
+    field.bits.set(out, *bits ^ field.default_bits);
+    return true;
   }
 
-  /// Reads a struct into an element of a list, which read_value() has already charged.
-  bool read_nested(std::size_t position, capnp::StructSchema, capnp::DynamicList::Builder& parent,
-                   unsigned index) {
-    return read_struct(position, parent[index].as<capnp::DynamicStruct>());
+  bool read_pointer(std::size_t position, const compiled_field& field,
+                    capnp::AnyPointer::Builder out) {
+    switch (field.kind) {
+      case value_kind::STRUCT: {
+        if (!charge(*field.target, 1)) return false;
+        auto value = field.target->init(out);
+        return read_struct(position, *field.target, value);
+      }
+      case value_kind::LIST: return read_list(position, field, out);
+      case value_kind::TEXT: return read_text(position, out) || mismatch(position, field.type);
+      case value_kind::DATA:
+        return read_data(position, field.encoding, out) ||
+               mismatch(position, field.type, field.encoding);
+      default: return mismatch(position, field.type);
+    }
   }
 
-  bool read_list(std::size_t position, capnp::Type element, capnp::DynamicList::Builder out) {
+  bool read_list(std::size_t position, const compiled_field& field,
+                 capnp::AnyPointer::Builder out) {
+    const auto& element = *field.element;
+    if (element.kind == value_kind::ANY_POINTER || element.kind == value_kind::INTERFACE)
+      return mismatch(position, element.type);
+    if (document_[position].type != kind::array) return mismatch(position, field.type);
+
+    // Each `{}` becomes a whole struct, so a short text could allocate much memory.
+    const auto size = document_[position].size;
+    if (element.kind == value_kind::STRUCT && !charge(*element.target, size)) return false;
+    auto list = field.init_list(out, size);
     auto at = position + 1;
-    for (unsigned i = 0; i < out.size(); ++i) {
-      if (!read_value(at, element, out, i)) return within(fmt::format("[{}]", i));
+    for (unsigned i = 0; i < size; ++i) {
+      if (!read_element(at, element, list, i)) return within(fmt::format("[{}]", i));
       at = document_.after(at);
     }
     return true;
   }
 
+  bool read_element(std::size_t position, const compiled_field& element,
+                    capnp::AnyList::Builder& list, unsigned index) {
+    if (element.kind == value_kind::STRUCT) {
+      auto value = list.as<capnp::List<capnp::AnyStruct>>()[index];
+      return read_struct(position, *element.target, value);
+    }
+    if (element.place == storage::pointer)
+      return read_pointer(position, element, list.as<capnp::List<capnp::AnyPointer>>()[index]);
+
+    const auto bits = read_scalar(position, element);
+    if (!bits) return mismatch(position, element.type);
+    set_element_bits(list, element.bits.width, index, *bits);
+    return true;
+  }
+
   /// Counts `count` structs against the limit, before they are allocated.
-  bool charge(capnp::StructSchema schema, std::size_t count) {
-    struct_bytes_ += count * sizeof(capnp::word) * json_format::words_of(schema);
+  bool charge(const compiled_struct& layout, std::size_t count) {
+    struct_bytes_ += count * sizeof(capnp::word) * layout.words();
     if (unknown_ == unknown_fields::skip || struct_bytes_ <= json_format::request_struct_bytes_max)
       return true;
     return fail("the objects of the request exceed the limit of 8 MiB as Cap'n Proto structs");
   }
 
-  /// Returns nullopt if the value does not match `type`. Text and Data are valid until the next
-  /// call.
-  scalar read_scalar(std::size_t position, capnp::Type type, data_encoding encoding) {
+  scalar read_scalar(std::size_t position, const compiled_field& field) const {
     const auto& value = document_[position];
-    if (type.isVoid() && value.type == kind::null) return scalar{capnp::VOID};
-    if (type.isBool() && value.type == kind::boolean) return scalar{value.boolean};
-    if (type.isText()) return read_text(position);
-    if (type.isData()) return read_data(position, encoding);
-    if (type.isEnum()) return read_enum(position, type.asEnum());
-    if (type.isFloat32() || type.isFloat64()) return read_float(position, type);
+    switch (field.kind) {
+      case value_kind::VOID: return value.type == kind::null ? scalar{0} : std::nullopt;
+      case value_kind::BOOL:
+        return value.type == kind::boolean ? scalar{value.boolean} : std::nullopt;
+      case value_kind::ENUM: return read_enum(position, field);
+      case value_kind::FLOAT32:
+      case value_kind::FLOAT64: return read_float(position, field.kind);
+      default: break;
+    }
 
-    const auto range = integer_range_of(type);
-    if (!range) return std::nullopt;
-    if (value.type != kind::string) return read_integer(position, *range);
+    const auto range = *integer_range_of(field.kind);
+    if (value.type != kind::string) return read_integer(position, range);
 
     // An integer may come as a string, which keeps all 64 bits exact. No one type holds both the
     // largest and the smallest value, so try both.
     const auto digits = document_.string(position);
-    if (const auto n = parse_number<std::uint64_t>(digits); n && *n <= range->max)
-      return scalar{*n};
-    if (const auto n = parse_number<std::int64_t>(digits); n && *n <= 0 && *n >= range->min)
-      return scalar{*n};
+    if (const auto n = parse_number<std::uint64_t>(digits); n && *n <= range.max) return n;
+    if (const auto n = parse_number<std::int64_t>(digits); n && *n <= 0 && *n >= range.min)
+      return n;
     return std::nullopt;
   }
 
@@ -263,7 +284,7 @@ class json_decoder {
     return number;
   }
 
-  scalar read_float(std::size_t position, capnp::Type type) const {
+  scalar read_float(std::size_t position, value_kind declared) const {
     // The least number that rounds to infinity as a Float32.
     constexpr double float32_overflow = 0x1.ffffffp127;
     const auto& value = document_[position];
@@ -282,25 +303,23 @@ class json_decoder {
       default: break;
     }
     if (!number) return std::nullopt;
+    if (declared == value_kind::FLOAT64) return std::bit_cast<std::uint64_t>(*number);
 
     // A finite number must not silently become infinite.
-    const bool exceeds_float32 = std::isfinite(*number) && std::abs(*number) >= float32_overflow;
-    if (type.isFloat32() && exceeds_float32) return std::nullopt;
-    return number;
+    if (std::isfinite(*number) && std::abs(*number) >= float32_overflow) return std::nullopt;
+    return std::bit_cast<std::uint32_t>(static_cast<float>(*number));
   }
 
-  scalar read_enum(std::size_t position, capnp::EnumSchema schema) const {
+  scalar read_enum(std::size_t position, const compiled_field& field) const {
     // A number can stand for an enumerant that only a newer schema has.
-    if (const auto number = read_integer(position, range_of<std::uint16_t>))
-      return scalar{capnp::DynamicEnum{schema, static_cast<std::uint16_t>(*number)}};
-    if (document_[position].type != kind::string) return std::nullopt;
-    for (const auto each : schema.getEnumerants())
-      if (json_format::name_of(each) == document_.string(position))
-        return scalar{capnp::DynamicEnum{each}};
-    return std::nullopt;
+    if (document_[position].type != kind::string)
+      return read_integer(position, range_of<std::uint16_t>);
+    const auto found = std::ranges::find(field.enumerants, document_.string(position));
+    if (found == field.enumerants.end()) return std::nullopt;
+    return found - field.enumerants.begin();
   }
 
-  /// Returns the bytes of a string or of an array of bytes. A zero byte follows the result.
+  /// Returns the bytes of a string or of an array of bytes, which are valid until the next call.
   std::optional<std::string_view> read_bytes(std::size_t position) {
     if (document_[position].type == kind::string) return document_.string(position);
     if (document_[position].type != kind::array) return std::nullopt;
@@ -314,23 +333,27 @@ class json_decoder {
   }
 
   /// Accepts an array only for text that no string can hold. Any other array is a client's mistake.
-  scalar read_text(std::size_t position) {
+  bool read_text(std::size_t position, capnp::AnyPointer::Builder out) {
     const auto text = read_bytes(position);
-    if (!text || (document_[position].type == kind::array && is_utf8(*text))) return std::nullopt;
-    return scalar{capnp::Text::Reader{text->data(), text->size()}};
+    if (!text || (document_[position].type == kind::array && is_utf8(*text))) return false;
+    text->copy(out.initAs<capnp::Text>(static_cast<unsigned>(text->size())).begin(), text->size());
+    return true;
   }
 
-  scalar read_data(std::size_t position, data_encoding encoding) {
-    auto bytes = read_bytes(position);
-    if (!bytes) return std::nullopt;
-    if (encoding != data_encoding::plain) {
-      const auto text = kj::arrayPtr(bytes->data(), bytes->size());
-      const auto decoded =
-          encoding == data_encoding::hex ? kj::decodeHex(text) : kj::decodeBase64(text);
-      if (decoded.hadErrors || document_[position].type != kind::string) return std::nullopt;
-      bytes = bytes_.assign(decoded.begin(), decoded.end());
+  bool read_data(std::size_t position, data_encoding encoding, capnp::AnyPointer::Builder out) {
+    const auto bytes = read_bytes(position);
+    if (!bytes) return false;
+    const auto text = kj::arrayPtr(bytes->data(), bytes->size());
+    if (encoding == data_encoding::plain) {
+      out.setAs<capnp::Data>(text.asBytes());
+      return true;
     }
-    return scalar{capnp::Data::Reader{kj::arrayPtr(bytes->data(), bytes->size()).asBytes()}};
+
+    const auto decoded =
+        encoding == data_encoding::hex ? kj::decodeHex(text) : kj::decodeBase64(text);
+    if (decoded.hadErrors || document_[position].type != kind::string) return false;
+    out.setAs<capnp::Data>(decoded.asPtr());
+    return true;
   }
 
   // -- Errors. Each function returns false, so that its caller can return the result.
@@ -357,7 +380,7 @@ class json_decoder {
 
   const json_document& document_;
   unknown_fields unknown_;
-  std::vector<schema_field> assigned_;  ///< The fields read so far, of all unfinished objects.
+  std::vector<std::size_t> assigned_;  ///< The fields read so far, of all unfinished objects.
   std::size_t struct_bytes_ = 0;
   std::string bytes_;  ///< Holds the latest Text or Data that was not a plain string.
   std::string error_;
@@ -378,7 +401,7 @@ std::optional<capnp::DynamicValue::Reader> probe_value(capnp::Type type) {
   const capnp::Text::Reader text = "another";
   if (type.isText()) return text;
   if (type.isData()) return capnp::Data::Reader{text.asBytes()};
-  if (integer_range_of(type)) return 7;
+  if (integer_range_of(type.which())) return 7;
   return std::nullopt;
 }
 

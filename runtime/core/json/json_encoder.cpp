@@ -1,19 +1,23 @@
 // Encodes a Cap'n Proto struct as JSON, in the format that json.hpp describes. json_encoder walks
-// the struct by its schema, and appends to one string. It has two modes:
+// the struct by its compiled schema, and appends to one string. It has two modes:
 // - An application's value must survive a round trip. So a text that is not UTF-8 becomes an array
 //   of bytes, and NaN becomes a string.
 // - A *document*, such as a node's status, is read by tools that expect one type for each field. So
 //   invalid UTF-8 is replaced, and NaN becomes null.
 
 #include "runtime/core/json/json.hpp"
+#include "runtime/core/json/json_document.hpp"
 #include "runtime/core/json/json_format.hpp"
 #include "runtime/core/printable.hpp"
+#include "runtime/core/records/compiled_schema.hpp"
 
+#include <fmt/compile.h>
 #include <fmt/format.h>
 #include <kj/debug.h>
 #include <kj/encoding.h>
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <iterator>
 #include <utility>
@@ -22,20 +26,24 @@ namespace understudy {
 
 namespace {
 
-bool needs_no_escape(char c) {
-  return c >= ' ' && c <= '~' && c != '"' && c != '\\';
-}
+/// The bytes at which a character that needs an escape can begin. The control characters from
+/// U+0080 on begin with 0xc2, and the separators of lines and paragraphs with 0xe2.
+constexpr auto may_need_escape = [] {
+  std::array<bool, 256> table{};
+  for (std::size_t i = 0; i < ' '; ++i) table[i] = true;
+  for (const unsigned char each : std::string_view{"\"\\\x7f\xc2\xe2"}) table[each] = true;
+  return table;
+}();
 
 /// Unwinds the recursion of the encoder when the output exceeds its limit.
 struct json_too_large {};
 
-/// Appends `text` as a JSON string. Also escapes the control characters that JSON allows, so that a
-/// terminal can show the output.
-void append_string(std::string_view text, std::string& out, std::size_t bytes_max = SIZE_MAX) {
+/// Appends the valid UTF-8 `text` as a JSON string. Also escapes the control characters that JSON
+/// allows, so that a terminal can show the output.
+void append_utf8(std::string_view text, std::string& out, std::size_t bytes_max = SIZE_MAX) {
   // The characters with a short escape, and the letter that follows the backslash for each.
   constexpr std::string_view escaped = "\"\\\b\f\n\r\t";
   constexpr std::string_view letters = "\"\\bfnrt";
-  constexpr std::string_view replacement_character = "\xef\xbf\xbd";  // U+FFFD
 
   // Leave room for some escapes and for what follows, so that a long text is not copied again.
   constexpr std::size_t long_text_bytes = 4096;
@@ -45,25 +53,36 @@ void append_string(std::string_view text, std::string& out, std::size_t bytes_ma
   out += '"';
   for (;;) {
     // Copy a whole run of plain characters at once.
-    const auto plain = std::ranges::find_if_not(text, needs_no_escape);
-    out.append(text.begin(), plain);
+    std::size_t plain = 0;
+    while (plain < text.size() && !may_need_escape[static_cast<unsigned char>(text[plain])])
+      ++plain;
+    out.append(text.data(), plain);
     if (out.size() > bytes_max) throw json_too_large{};
-    text = {plain, text.end()};
+    text.remove_prefix(plain);
     if (text.empty()) break;
 
-    // Handle one other character. An invalid byte has the size 0, and is replaced alone.
     const auto next = first_character(text);
-    if (next.size == 0)
-      out += replacement_character;
-    else if (const auto found = escaped.find(text[0]); found != escaped.npos)
+    if (const auto found = escaped.find(text[0]); found != escaped.npos)
       out += {'\\', letters[found]};
     else if (next.is_control())
       fmt::format_to(std::back_inserter(out), "\\u{:04x}", std::uint32_t{next.code_point});
     else
       out += text.substr(0, next.size);
-    text.remove_prefix(std::max<std::size_t>(next.size, 1));
+    text.remove_prefix(next.size);
   }
   out += '"';
+}
+
+/// Like append_utf8(), but replaces each byte that is not valid UTF-8 by U+FFFD.
+void append_string(std::string_view text, std::string& out) {
+  if (is_utf8(text)) return append_utf8(text, out);
+  std::string valid;
+  while (!text.empty()) {
+    const auto size = first_character(text).size;
+    valid += size == 0 ? "\xef\xbf\xbd" : text.substr(0, size);
+    text.remove_prefix(std::max<std::size_t>(size, 1));
+  }
+  append_utf8(valid, out);
 }
 
 /// Writes one struct as JSON. Throws json_too_large once the output exceeds `bytes_max`.
@@ -73,58 +92,78 @@ class json_encoder {
       : bytes_max_(bytes_max), is_document_(is_document) {}
 
   std::string encode(capnp::DynamicStruct::Reader value) && {
-    write_struct(value, 1);
+    write_struct(*compile_schema(value.getSchema()), value.as<capnp::AnyStruct>(), 1);
     return std::move(out_);
   }
 
  private:
   using data_encoding = json_format::data_encoding;
-  using field = capnp::StructSchema::Field;
+  using storage = compiled_field::storage;
 
-  void write_struct(capnp::DynamicStruct::Reader value, std::size_t depth) {
+  void write_struct(const compiled_struct& layout, capnp::AnyStruct::Reader value,
+                    std::size_t depth) {
     KJ_REQUIRE(depth < json_format::depth_max, "the value is nested too deeply for JSON");
-    out_ += '{';
-    for (const auto each : value.getSchema().getNonUnionFields())
-      if (is_shown(value, each)) write_field(value, each, depth);
+    check_size();
+    const auto start = out_.size();
+    for (const auto& each : layout.plain_fields())
+      if (is_shown(each, value)) write_field(each, value, depth);
     // The selected member of a union is always written, because its name is the information.
-    KJ_IF_MAYBE (member, value.which()) write_field(value, *member, depth);
+    if (const auto* member = layout.selected_member(value)) write_field(*member, value, depth);
+
+    // Each field begins with a comma, and the first comma becomes the brace.
+    if (out_.size() == start) out_ += ',';
+    out_[start] = '{';
     out_ += '}';
   }
 
   /// A null pointer is shown if the schema gives a default, because a Reader returns the default.
-  bool is_shown(capnp::DynamicStruct::Reader parent, const field& each) const {
-    return parent.has(each) || each.getProto().getSlot().getHadExplicitDefault();
+  static bool is_shown(const compiled_field& field, capnp::AnyStruct::Reader parent) {
+    return field.place != storage::pointer || field.has_default || !field.is_null(parent);
   }
 
-  void write_field(capnp::DynamicStruct::Reader parent, const field& each, std::size_t depth) {
-    if (out_.back() != '{') out_ += ',';
-    append_string(json_format::name_of(each), out_);
-    out_ += ':';
+  void write_field(const compiled_field& field, capnp::AnyStruct::Reader parent,
+                   std::size_t depth) {
+    out_ += field.json_prefix;
+    if (field.place == storage::bits) return write_bits(field, field.value_bits(parent));
+    if (field.place == storage::group) return write_struct(*field.target, parent, depth + 1);
 
     // The defaults of a null struct would never end if the struct is a member of its own union.
-    if (each.getType().isStruct() && !is_shown(parent, each))
+    if (field.kind == value_kind::STRUCT && !is_shown(field, parent))
       out_ += "null";
-    else if (is_document_ && json_format::is_embedded(each))
-      out_ += parent.get(each).as<capnp::Text>().cStr();
+    else if (is_document_ && field.is_embedded)
+      out_ += field.pointer(parent).getAs<capnp::Text>().cStr();
     else
-      write_value(parent.get(each), each.getType(), json_format::encoding_of(each), depth);
+      write_pointer(field, field.pointer(parent), depth);
   }
 
-  void write_value(const capnp::DynamicValue::Reader& value, capnp::Type declared,
-                   data_encoding encoding, std::size_t depth) {
-    using type = capnp::DynamicValue;
+  void write_bits(const compiled_field& field, std::uint64_t bits) {
     check_size();
-    switch (value.getType()) {
-      case type::VOID: out_ += "null"; return;
-      case type::BOOL: out_ += value.as<bool>() ? "true" : "false"; return;
-      case type::INT: write_integer(value.as<std::int64_t>()); return;
-      case type::UINT: write_integer(value.as<std::uint64_t>()); return;
-      case type::FLOAT: write_float(value.as<double>(), declared); return;
-      case type::TEXT: write_text(value.as<capnp::Text>()); return;
-      case type::DATA: write_bytes(value.as<capnp::Data>(), encoding); return;
-      case type::ENUM: write_enum(value.as<capnp::DynamicEnum>()); return;
-      case type::LIST: write_list(value.as<capnp::DynamicList>(), depth + 1); return;
-      case type::STRUCT: write_struct(value.as<capnp::DynamicStruct>(), depth + 1); return;
+    switch (field.kind) {
+      case value_kind::VOID: out_ += "null"; return;
+      case value_kind::BOOL: out_ += bits != 0 ? "true" : "false"; return;
+      case value_kind::INT8: return write_integer(int{static_cast<std::int8_t>(bits)});
+      case value_kind::INT16: return write_integer(int{static_cast<std::int16_t>(bits)});
+      case value_kind::INT32: return write_integer(static_cast<std::int32_t>(bits));
+      case value_kind::INT64: return write_integer(static_cast<std::int64_t>(bits));
+      case value_kind::FLOAT32:
+      case value_kind::FLOAT64: return write_float(field.as_double(bits), field.kind);
+      case value_kind::ENUM:
+        // An enumerant of a newer schema has no name, and is written as its number.
+        if (bits < field.enumerants.size()) return append_string(field.enumerants[bits], out_);
+        return write_integer(bits);
+      default: return write_integer(bits);
+    }
+  }
+
+  void write_pointer(const compiled_field& field, capnp::AnyPointer::Reader value,
+                     std::size_t depth) {
+    check_size();
+    switch (field.kind) {
+      case value_kind::TEXT: return write_text(value.getAs<capnp::Text>());
+      case value_kind::DATA: return write_bytes(value.getAs<capnp::Data>(), field.encoding);
+      case value_kind::LIST: return write_list(*field.element, field.open_list(value), depth + 1);
+      case value_kind::STRUCT:
+        return write_struct(*field.target, value.getAs<capnp::AnyStruct>(), depth + 1);
       default: KJ_FAIL_REQUIRE("an AnyPointer or an interface has no JSON form");
     }
   }
@@ -140,12 +179,12 @@ class json_encoder {
     if (is_quoted) out_ += '"';
   }
 
-  void write_float(double value, capnp::Type declared) {
+  void write_float(double value, value_kind declared) {
     // JSON has no numbers for NaN and the infinities.
-    if (std::isfinite(value) && declared.isFloat32())
+    if (std::isfinite(value) && declared == value_kind::FLOAT32)
       write_float32(static_cast<float>(value));
     else if (std::isfinite(value))
-      fmt::format_to(std::back_inserter(out_), "{}", value);
+      write_shortest(value);
     else if (is_document_)
       out_ += "null";
     else if (std::isnan(value))
@@ -162,7 +201,14 @@ class json_encoder {
     if (std::abs(value) == rounded_twice)
       fmt::format_to(std::back_inserter(out_), "{:.9g}", value);
     else
-      fmt::format_to(std::back_inserter(out_), "{}", value);
+      write_shortest(value);
+  }
+
+  template <class Float>
+  void write_shortest(Float value) {
+    std::array<char, 32> digits;  // A double takes at most 24 characters.
+    const auto* end = fmt::format_to(digits.data(), FMT_COMPILE("{}"), value);
+    out_.append(digits.data(), static_cast<std::size_t>(end - digits.data()));
   }
 
   void write_text(capnp::Text::Reader text) {
@@ -180,7 +226,7 @@ class json_encoder {
     else if (encoding == data_encoding::hex)
       append_string(kj::encodeHex(bytes).cStr(), out_);
     else if (is_utf8(text))
-      append_string(text, out_, bytes_max_);
+      append_utf8(text, out_, bytes_max_);
     else
       write_byte_array(bytes);
   }
@@ -196,20 +242,16 @@ class json_encoder {
     out_.back() = ']';  // Replaces the last comma.
   }
 
-  /// An enumerant of a newer schema has no name, and is written as its number.
-  void write_enum(capnp::DynamicEnum value) {
-    KJ_IF_MAYBE (known, value.getEnumerant()) {
-      append_string(json_format::name_of(*known), out_);
-    } else {
-      write_integer(unsigned{value.getRaw()});
-    }
-  }
-
-  void write_list(capnp::DynamicList::Reader list, std::size_t depth) {
+  void write_list(const compiled_field& element, capnp::AnyList::Reader list, std::size_t depth) {
     out_ += '[';
     for (unsigned i = 0; i < list.size(); ++i) {
       if (i > 0) out_ += ',';
-      write_value(list[i], list.getSchema().getElementType(), data_encoding::plain, depth);
+      if (element.place == storage::bits)
+        write_bits(element, element_bits(list, element.bits.width, i));
+      else if (element.kind == value_kind::STRUCT)
+        write_struct(*element.target, list.as<capnp::List<capnp::AnyStruct>>()[i], depth + 1);
+      else
+        write_pointer(element, list.as<capnp::List<capnp::AnyPointer>>()[i], depth);
     }
     out_ += ']';
   }

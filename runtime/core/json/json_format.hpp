@@ -27,11 +27,6 @@ constexpr std::size_t request_depth_max = 32;
 /// its JSON text.
 constexpr std::size_t request_struct_bytes_max = 8u << 20;
 
-inline std::size_t words_of(capnp::StructSchema schema) {
-  const auto layout = schema.getProto().getStruct();
-  return std::size_t{layout.getDataWordCount()} + layout.getPointerCount();
-}
-
 /// Returns the JSON name of a field or an enumerant, which $Json.name can change.
 template <class Member>
 std::string_view name_of(const Member& member) {
@@ -49,11 +44,6 @@ inline data_encoding encoding_of(const capnp::StructSchema::Field& field) {
     if (annotation.getId() == base64_annotation) return data_encoding::base64;
     if (annotation.getId() == hex_annotation) return data_encoding::hex;
   }
-  return data_encoding::plain;
-}
-
-/// List elements have no annotations.
-inline data_encoding encoding_of(unsigned /*index*/) {
   return data_encoding::plain;
 }
 

@@ -5,9 +5,8 @@
 /// that ignores a field of a request does something else than the client has asked for.
 ///
 /// The check compares the encoded request with the layout of the local schema. Cap'n Proto stores
-/// each field XOR its default, so a field at its default is all zeros and needs no schema. See
-/// capnproto.org/encoding.html. Each thread compiles a schema's layout once. The check then reads
-/// the structs and enums of the request, and skips texts, data and lists of numbers.
+/// each field XOR its default, so a field at its default is all zeros and needs no schema. The
+/// check reads the structs and enums of the request, and skips texts, data and lists of numbers.
 
 #include <capnp/any.h>
 #include <capnp/schema.h>

@@ -1,6 +1,7 @@
 #include "runtime/core/transport/capnp_body.hpp"
 
 #include "runtime/core/json/json_format.hpp"
+#include "runtime/core/records/compiled_schema.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 
 #include <kj/debug.h>
@@ -17,66 +18,70 @@ namespace {
 struct schema_copier {
   std::size_t words_left;
 
-  bool copy_struct(capnp::DynamicStruct::Reader from, capnp::DynamicStruct::Builder to) {
-    for (const auto field : from.getSchema().getNonUnionFields())
-      if (from.has(field) && !copy_value(from.get(field), to, field)) return false;
+  bool copy_struct(const compiled_struct& layout, capnp::AnyStruct::Reader from,
+                   capnp::AnyStruct::Builder& to) {
+    for (const auto& each : layout.plain_fields())
+      if (!copy_field(each, from, to)) return false;
+    if (!layout.has_union()) return true;
 
-    KJ_IF_MAYBE (member, from.which()) {
-      if (from.has(*member)) return copy_value(from.get(*member), to, *member);
-      to.clear(*member);  // Also selects the member.
+    // A member of a newer version keeps its discriminant, or it would turn into the first member.
+    layout.discriminant.set(to, layout.discriminant.get(from));
+    const auto* member = layout.selected_member(from);
+    return member == nullptr || copy_field(*member, from, to);
+  }
+
+  bool copy_field(const compiled_field& field, capnp::AnyStruct::Reader from,
+                  capnp::AnyStruct::Builder& to) {
+    if (field.place == compiled_field::storage::bits) {
+      field.bits.set(to, field.bits.get(from));
       return true;
     }
+    // A group lies inside its parent, and so takes no further memory.
+    if (field.place == compiled_field::storage::group) return copy_struct(*field.target, from, to);
+    return field.is_null(from) ||
+           copy_pointer(field, field.pointer(from), to.getPointerSection()[field.pointer_index]);
+  }
 
-    // The struct has no union, or its member comes from a newer version. Copy the discriminant of
-    // such a member, which would otherwise turn into the union's first member.
-    const auto layout = from.getSchema().getProto().getStruct();
-    if (layout.getDiscriminantCount() > 0) {
-      constexpr std::size_t discriminant_bytes = 2;
-      const auto at = discriminant_bytes * layout.getDiscriminantOffset();
-      std::copy_n(&from.as<capnp::AnyStruct>().getDataSection()[at], discriminant_bytes,
-                  &to.as<capnp::AnyStruct>().getDataSection()[at]);
+  bool copy_pointer(const compiled_field& field, capnp::AnyPointer::Reader from,
+                    capnp::AnyPointer::Builder to) {
+    switch (field.kind) {
+      case value_kind::TEXT: to.setAs<capnp::Text>(from.getAs<capnp::Text>()); return true;
+      case value_kind::DATA: to.setAs<capnp::Data>(from.getAs<capnp::Data>()); return true;
+      case value_kind::LIST: {
+        const auto list = field.open_list(from);
+        return charge(*field.element, list.size()) &&
+               copy_list(*field.element, list, field.init_list(to, list.size()));
+      }
+      case value_kind::STRUCT: {
+        const auto value = from.getAs<capnp::AnyStruct>();
+        if (!charge(field, 1)) return false;
+        auto copy = field.target->init(to);
+        return copy_struct(*field.target, value, copy);
+      }
+      default: KJ_FAIL_REQUIRE("HTTP carries neither an AnyPointer nor an interface");
+    }
+  }
+
+  bool copy_list(const compiled_field& element, capnp::AnyList::Reader from,
+                 capnp::AnyList::Builder to) {
+    using structs = capnp::List<capnp::AnyStruct>;
+    using pointers = capnp::List<capnp::AnyPointer>;
+    for (unsigned i = 0; i < from.size(); ++i) {
+      if (element.place == compiled_field::storage::bits) {
+        set_element_bits(to, element.bits.width, i, element_bits(from, element.bits.width, i));
+      } else if (element.kind == value_kind::STRUCT) {
+        auto copy = to.as<structs>()[i];
+        if (!copy_struct(*element.target, from.as<structs>()[i], copy)) return false;
+      } else if (!copy_pointer(element, from.as<pointers>()[i], to.as<pointers>()[i])) {
+        return false;
+      }
     }
     return true;
   }
 
-  /// Stores `value` in a field of a struct, or in an element of a list.
-  template <class Parent, class Slot>
-  bool copy_value(const capnp::DynamicValue::Reader& value, Parent& parent, const Slot& slot) {
-    using kind = capnp::DynamicValue;
-    if (value.getType() == kind::STRUCT)
-      return copy_nested(value.as<capnp::DynamicStruct>(), parent, slot);
-
-    if (value.getType() == kind::LIST) {
-      const auto from = value.as<capnp::DynamicList>();
-      if (!charge(from.getSchema().getElementType(), from.size())) return false;
-      auto to = parent.init(slot, from.size()).template as<capnp::DynamicList>();
-      for (unsigned i = 0; i < from.size(); ++i)
-        if (!copy_value(from[i], to, i)) return false;
-      return true;
-    }
-
-    KJ_REQUIRE(value.getType() != kind::ANY_POINTER && value.getType() != kind::CAPABILITY,
-               "HTTP carries neither an AnyPointer nor an interface");
-    parent.set(slot, value);
-    return true;
-  }
-
-  /// Copies a struct into a field. A group lies inside its parent, and so takes no further memory.
-  bool copy_nested(capnp::DynamicStruct::Reader from, capnp::DynamicStruct::Builder& parent,
-                   const capnp::StructSchema::Field& field) {
-    if (!field.getProto().isGroup() && !charge(from.getSchema(), 1)) return false;
-    return copy_struct(from, parent.init(field).as<capnp::DynamicStruct>());
-  }
-
-  /// Copies a struct into an element of a list, which copy_value() has already charged.
-  bool copy_nested(capnp::DynamicStruct::Reader from, capnp::DynamicList::Builder& parent,
-                   unsigned index) {
-    return copy_struct(from, parent[index].as<capnp::DynamicStruct>());
-  }
-
-  /// Counts `count` values of `type` against the limit, before they are allocated.
-  bool charge(capnp::Type type, std::size_t count) {
-    const std::size_t words_each = type.isStruct() ? json_format::words_of(type.asStruct()) : 1;
+  /// Counts `count` values against the limit, before they are allocated.
+  bool charge(const compiled_field& value, std::size_t count) {
+    const std::size_t words_each = value.kind == value_kind::STRUCT ? value.target->words() : 1;
     const auto words = count * std::max<std::size_t>(words_each, 1);
     if (words > words_left) return false;
     words_left -= words;
@@ -84,17 +89,24 @@ struct schema_copier {
   }
 };
 
+bool copy_within(std::size_t words_max, capnp::DynamicStruct::Reader from,
+                 capnp::DynamicStruct::Builder to) {
+  auto copy = to.as<capnp::AnyStruct>();
+  return schema_copier{words_max}.copy_struct(*compile_schema(to.getSchema()),
+                                              from.as<capnp::AnyStruct>(), copy);
+}
+
 }  // namespace
 
 status from_capnp(std::string_view bytes, capnp::DynamicStruct::Builder out) try {
-  // The check and the copy each get a reader that may read each word once, so overlapping objects
-  // are an error. An element without a size counts as a word, and the allowance admits a short list
-  // of them.
+  // The copy may read each word once, so overlapping objects are an error. An element without a
+  // size counts as a word, and the allowance admits a short list of them. The check follows a far
+  // pointer twice, first to learn its kind.
   constexpr std::size_t allowance_words = 512;
-  const capnp::ReaderOptions limits{bytes.size() / sizeof(capnp::word) + allowance_words,
-                                    json_format::request_depth_max};
-  capnp::FlatArrayMessageReader checked{as_words(bytes), limits};
-  capnp::FlatArrayMessageReader copied{as_words(bytes), limits};
+  const auto words = bytes.size() / sizeof(capnp::word) + allowance_words;
+  constexpr int depth_max = json_format::request_depth_max;
+  capnp::FlatArrayMessageReader checked{as_words(bytes), {2 * words, depth_max}};
+  capnp::FlatArrayMessageReader copied{as_words(bytes), {words, depth_max}};
   if (bytes.empty() || checked.getEnd() != static_cast<const void*>(bytes.end()))
     return failure{errc::invalid_input, "the request must be one unpacked Cap'n Proto message"};
 
@@ -102,8 +114,9 @@ status from_capnp(std::string_view bytes, capnp::DynamicStruct::Builder out) try
   const auto unknown = find_unknown_field(out.getSchema(), checked.getRoot<capnp::AnyPointer>());
   if (unknown) return failure{errc::invalid_input, "the request sets " + *unknown};
 
-  schema_copier copier{json_format::request_struct_bytes_max / sizeof(capnp::word)};
-  if (copier.copy_struct(copied.getRoot<capnp::DynamicStruct>(out.getSchema()), out)) return done{};
+  const auto request = copied.getRoot<capnp::DynamicStruct>(out.getSchema());
+  if (copy_within(json_format::request_struct_bytes_max / sizeof(capnp::word), request, out))
+    return done{};
   return failure{errc::invalid_input, "the objects of the request exceed the limit of 8 MiB"};
 } catch (const kj::Exception& e) {
   return failure{errc::invalid_input,
@@ -124,9 +137,8 @@ std::optional<std::string> to_bounded_capnp(capnp::DynamicStruct::Reader value,
 
   // The copier's limit only bounds the work: it allows a word for each byte, because an element of
   // a list may take only one byte. The exact size is checked below.
-  schema_copier copier{bytes_max};
   const auto root = copy.initRoot<capnp::DynamicStruct>(value.getSchema());
-  if (!copier.copy_struct(value, root)) return std::nullopt;
+  if (!copy_within(bytes_max, value, root)) return std::nullopt;
 
   auto bytes = to_bytes(copy);
   return bytes.size() <= bytes_max ? std::optional{std::move(bytes)} : std::nullopt;

@@ -66,6 +66,16 @@ TEST_F(CapnpBody, CannotBeAmplifiedByOverlappingObjects) {
   EXPECT_THAT(decode(bytes), HasSubstr("traversal limit"));
 }
 
+TEST_F(CapnpBody, MayHaveManyPointersIntoOtherSegments) {
+  capnp::MallocMessageBuilder segments;
+  for (auto each : segments.initRoot<Everything>().initChildren(3000)) {
+    each.setText("text");
+    each.initInner();
+  }
+  ASSERT_GT(segments.getSegmentsForOutput().size(), 2u);
+  EXPECT_EQ(decode(to_bytes(segments)), "");
+}
+
 TEST_F(CapnpBody, CannotBeAmplifiedBySmallElements) {
   pointer("children").initAsListOfAnyStruct(0, 0, 500);
   EXPECT_EQ(decode(to_bytes(sent)), "");

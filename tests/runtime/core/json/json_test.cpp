@@ -4,6 +4,7 @@
 #include "runtime/core/transport/capnp_body.hpp"
 
 #include <capnp/message.h>
+#include <capnp/schema-loader.h>
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -145,29 +146,55 @@ TEST(Json, NamesTheFieldAndTheExpectedTypeInErrors) {
   for (const auto& [text, error] : cases) EXPECT_EQ(parsed{text}.error(), error);
 }
 
-TEST(Json, ReportsThePositionOfSyntaxErrors) {
-  const std::pair<std::string_view, std::string_view> cases[] = {
+TEST(Json, ReportsTheCauseAndThePositionOfSyntaxErrors) {
+  const std::pair<std::string_view, std::string> cases[] = {
       {"", "empty input: expected a JSON object, {...}"},
-      {"{text:1}", "line 1, column 3: syntax error while parsing object key - invalid literal"},
-      {"{'text':1}", "line 1, column 2: syntax error while parsing object key - invalid literal"},
-      {R"({"text" "x"})",
-       "line 1, column 11: syntax error while parsing object separator - unexpected string "
-       "literal; expected ':'"},
-      {R"({"text":x})", "line 1, column 9: syntax error while parsing value - invalid literal"},
-      {R"({"text":"x})",
-       "line 1, column 12: syntax error while parsing value - invalid string: missing closing "
-       "quote"},
-      {"{\"small\":1,\n \"list\":[1 2]}",
-       "line 2, column 12: syntax error while parsing array - unexpected number literal; expected "
-       "']'"},
+      {"{text:1}", "line 1, column 2: a value, a comma, a colon, a bracket or a double quote is"},
+      {R"({"text":x})", "line 1, column 9: expected a value; a string needs double quotes"},
+      {"{\"small\":1,\n \"list\":[1 2]}", "line 2, column 12: "},
+      {R"({"number":1e999})", "line 1, column 11: the number is too large"},
+      {"{} {}", "line 1, column 4: "},
+      {R"({"text":"\x"})", "a string has an invalid escape"},
+      {R"({"text":"x})", "a string lacks its closing quote"},
+      {"{\"text\":\"caf\xe9\"}", "the text is not UTF-8"},
       {std::string_view{"{}\0x", 4}, "byte 3: a zero byte must be written as \\u0000"},
-      {R"({"number":1e999})", "byte 15: the number is too large"},
-      {"{} {}",
-       "line 1, column 4: syntax error while parsing value - unexpected '{'; expected end of "
-       "input"},
-      {"{\xc3\xa9:1}", "line 1, column 2: syntax error while parsing object key - invalid literal"},
   };
-  for (const auto& [text, error] : cases) EXPECT_EQ(parsed{text}.error(), error);
+  for (const auto& [text, error] : cases)
+    EXPECT_THAT(parsed{text}.error(), testing::HasSubstr(error));
+}
+
+TEST(Json, IsOneValueWhateverFollowsIt) {
+  for (const auto* text : {"{},{}", "{}]", "{}],[{}", "]", "{},"})
+    EXPECT_THAT(parsed{text}.error(), testing::StartsWith("line 1")) << text;
+}
+
+TEST(Json, ValidatesTheValuesThatItSkips) {
+  const auto skips = [](const std::string& value) {
+    return !!parsed{R"({"unknown":)" + value + "}", understudy::unknown_fields::skip}.outcome;
+  };
+  for (const auto* value : {"01", "1.", "-", "1e", "1e999", "tru", "[1 2]", "[1,]", R"("\udc00")"})
+    EXPECT_FALSE(skips(value)) << value;
+  for (const auto* value : {"123456789012345678901234567890", "1e-99999999999", R"([{"a":null}])"})
+    EXPECT_TRUE(skips(value)) << value;
+}
+
+TEST(Json, SkipsAByteOrderMark) {
+  EXPECT_EQ(parsed{"\xef\xbb\xbf{\"small\":3}\r\n"}.value().getSmall(), 3);
+}
+
+// The second loader may place its schema where that of the first has been.
+TEST(Json, ConvertsSchemasThatAreLoadedAndFreed) {
+  const auto convert = []<class Struct>(Struct*) {
+    capnp::SchemaLoader loader;
+    loader.loadCompiledTypeAndDependencies<Struct>();
+    capnp::MallocMessageBuilder memory;
+    const auto schema = loader.get(capnp::typeId<Struct>()).asStruct();
+    return understudy::to_json(memory.initRoot<capnp::DynamicStruct>(schema).asReader());
+  };
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_EQ(convert(static_cast<Everything::Inner*>(nullptr)), R"({"other_name":0})");
+    EXPECT_EQ(convert(static_cast<json_test::Nothing*>(nullptr)), "{}");
+  }
 }
 
 TEST(Json, CarriesDataAsTextOrBytes) {

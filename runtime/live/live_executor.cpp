@@ -3,8 +3,8 @@
 // - run() queues it on a lane.
 // - run_steps() runs a long item step by step at idle priority. It moves to the fallback worker if
 //   it gets too little CPU time.
-// - run_blocking() and run_job() start a detached thread, because application code may never
-//   return.
+// - run_blocking() and run_job() use detached threads, because application code may never return.
+//   The threads of run_blocking() form a pool, which grows whenever all of them are busy.
 // - run_parallel() shares several items between the calling thread and helper threads, and waits.
 // - try_run_inline() runs a short item on the calling thread if that is likely to be quick.
 
@@ -27,6 +27,7 @@
 #include <system_error>
 #include <thread>
 #include <unistd.h>
+#include <utility>
 
 namespace understudy {
 
@@ -35,6 +36,10 @@ namespace {
 /// A write to the page cache takes microseconds. An inline work item that exceeds this duration has
 /// waited for the disk, so inline execution is disabled for a while.
 constexpr auto inline_duration_max = std::chrono::milliseconds{5};
+
+/// How long a thread of the pool waits for its next work item. Starting a thread takes less than a
+/// ten-thousandth of this time, so a thread that is needed less often is not worth its memory.
+constexpr auto pool_idle_time_max = std::chrono::seconds{1};
 
 struct queued_item {
   std::function<void()> item;
@@ -247,12 +252,65 @@ class live_executor::blocking_items {
   bool closed_ = false;
 };
 
+/// The threads of run_blocking() that wait for a work item. The pool accepts only as many items as
+/// it has waiting threads, so that no item ever waits for another one, which might hang.
+class live_executor::thread_pool {
+ public:
+  /// Moves `item` to a waiting thread. Returns false, and leaves `item` alone, if there is none.
+  bool offer(std::function<void()>& item) {
+    {
+      const std::lock_guard lock{mutex_};
+      if (items_.size() >= waiting_count_) return false;
+      items_.push_back(std::move(item));
+    }
+    changed_.notify_one();
+    return true;
+  }
+  /// Runs `item` and then the offered items on the calling thread, until none has come for a while.
+  void serve(std::function<void()> item) {
+    while (item) {
+      // The closure must not keep the objects that it has captured alive during the wait.
+      std::exchange(item, nullptr)();
+      trim_allocator_if_due();
+      item = wait_for_item();
+    }
+  }
+  /// Ends each thread as soon as it has no work item.
+  void close() {
+    {
+      const std::lock_guard lock{mutex_};
+      closed_ = true;
+    }
+    changed_.notify_all();
+  }
+
+ private:
+  /// Returns null if the calling thread should end.
+  std::function<void()> wait_for_item() {
+    std::unique_lock lock{mutex_};
+    ++waiting_count_;
+    changed_.wait_for(lock, pool_idle_time_max, [this] { return closed_ || !items_.empty(); });
+    --waiting_count_;
+    if (items_.empty()) return nullptr;
+    auto item = std::move(items_.front());
+    items_.pop_front();
+    return item;
+  }
+
+  std::mutex mutex_;
+  std::condition_variable changed_;
+  std::deque<std::function<void()>> items_;
+  std::size_t waiting_count_ = 0;
+  bool closed_ = false;
+};
+
 live_executor::live_executor(std::chrono::nanoseconds inline_backoff,
                              std::chrono::nanoseconds starvation_timeout)
     : inline_backoff_(inline_backoff),
       starvation_timeout_(starvation_timeout),
       fallback_worker_(std::make_shared<worker>(lane::bulk)),
-      blocking_items_(std::make_shared<blocking_items>()) {
+      blocking_items_(std::make_shared<blocking_items>()),
+      pool_(std::make_shared<thread_pool>()) {
   if (program_state::current != nullptr) effect_mask_ = program_state::current->effect_mask;
   for (std::size_t i = 0; i < workers_.size(); ++i)
     workers_[i] = std::make_unique<worker>(static_cast<lane>(i));
@@ -260,10 +318,12 @@ live_executor::live_executor(std::chrono::nanoseconds inline_backoff,
 
 live_executor::~live_executor() {
   blocking_items_->close();
+  pool_->close();
 }
 
 void live_executor::finish() {
   blocking_items_->close();
+  pool_->close();
   for (auto& each : workers_) each->finish();
   fallback_worker_->finish();  // Finishes last, because the idle lane may hand over work items.
 }
@@ -303,27 +363,40 @@ void live_executor::run_blocking(std::function<void()> item, caf::actor receiver
   const auto id = blocking_items_->add({nullptr, std::move(receiver), std::move(on_done)});
   if (id == 0) return;  // The executor has finished.
 
-  // Nobody joins the thread, because the application's code may block for any time.
-  try {
-    std::thread{[items = blocking_items_, id, mask = effect_mask_, item = std::move(item)] {
-      if (mask) ::pthread_sigmask(SIG_SETMASK, &*mask, nullptr);
-      item();
-      items->complete(id);
-    }}.detach();
-  } catch (const std::system_error&) {
-    blocking_items_->complete(id);  // The thread limit is reached.
-  }
+  std::function<void()> reporting_item = [items = blocking_items_, id, item = std::move(item)] {
+    item();
+    items->complete(id);
+  };
+  if (pool_->offer(reporting_item)) return;
+  start_thread(id, [pool = pool_, first = std::move(reporting_item)]() mutable {
+    pool->serve(std::exchange(first, nullptr));
+  });
 }
 
 /// SCHED_IDLE would starve a job on a busy machine. With the default increment of nice(1), a thread
 /// has about a tenth of the weight of the event loop. On Linux, each thread has its own nice value.
+/// An unprivileged thread cannot lower that value again, so a job does not use the pool.
 void live_executor::run_job(application_job job, caf::actor receiver, task on_done) {
-  run_blocking(
-      [work = std::move(job.work)] {
-        [[maybe_unused]] const int niceness = ::nice(10);
-        work();
-      },
-      std::move(receiver), std::move(on_done));
+  const auto id = blocking_items_->add({nullptr, std::move(receiver), std::move(on_done)});
+  if (id == 0) return;  // The executor has finished.
+
+  start_thread(id, [items = blocking_items_, id, work = std::move(job.work)] {
+    [[maybe_unused]] const int niceness = ::nice(10);
+    work();
+    items->complete(id);
+  });
+}
+
+void live_executor::start_thread(std::uint64_t id, std::function<void()> body) {
+  // Nobody joins the thread, because the application's code may block for any time.
+  try {
+    std::thread{[mask = effect_mask_, body = std::move(body)] {
+      if (mask) ::pthread_sigmask(SIG_SETMASK, &*mask, nullptr);
+      body();
+    }}.detach();
+  } catch (const std::system_error&) {
+    blocking_items_->complete(id);  // The thread limit is reached.
+  }
 }
 
 std::vector<duration> live_executor::run_parallel(const parallel_work& items) {

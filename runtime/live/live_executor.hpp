@@ -49,9 +49,10 @@ class live_executor final : public executor {
   /// more than 5 ms on the calling thread, all work items are queued for the next `inline_backoff`.
   void try_run_inline(lane target_lane, std::function<void()> item, caf::actor receiver,
                       task on_done) override;
-  /// Runs `item` on a detached thread. After finish(), the work item's completion is not reported.
+  /// Runs `item` on a detached thread that has finished an earlier item, or else on a new one.
+  /// After finish(), the work item's completion is not reported.
   void run_blocking(std::function<void()> item, caf::actor receiver, task on_done) override;
-  /// Like run_blocking(), and raises the nice value of the thread.
+  /// Like run_blocking(), but always starts a thread, and raises its nice value.
   void run_job(application_job job, caf::actor receiver, task on_done) override;
   void set_threads(unsigned count) { threads_ = count; }
   unsigned threads() const override { return threads_; }
@@ -66,7 +67,11 @@ class live_executor final : public executor {
  private:
   class worker;
   class blocking_items;
+  class thread_pool;
   bool is_busy() const;
+  /// Runs `body` on a new detached thread. If none can be started, completes the blocking item
+  /// `id`.
+  void start_thread(std::uint64_t id, std::function<void()> body);
 
   std::chrono::nanoseconds inline_backoff_;
   std::chrono::nanoseconds starvation_timeout_;
@@ -79,6 +84,7 @@ class live_executor final : public executor {
   std::vector<std::unique_ptr<worker>> parallel_workers_;
   /// The completions of the run_blocking() work items that are still running.
   std::shared_ptr<blocking_items> blocking_items_;
+  std::shared_ptr<thread_pool> pool_;
   std::optional<sigset_t> effect_mask_;  ///< The signal mask of the run_blocking() work items.
   /// The steady clock time, in nanoseconds, until which try_run_inline() queues work items instead
   /// of running them on the caller's thread.

@@ -67,10 +67,11 @@ class executor {
         },
         std::move(receiver), std::move(on_done));
   }
-  /// Runs `item` on a thread of its own, and then runs `on_done` in the context of `receiver`. The
-  /// work item may block for any time, for example in a call to another system, and does not delay
-  /// the node's shutdown. `item` must not throw and must be safe to repeat: the simulator runs some
-  /// work items twice. If no thread can be started, `on_done` runs without the work item.
+  /// Runs `item` on a thread of its own, which may have run earlier items, and then runs `on_done`
+  /// in the context of `receiver`. The work item may block for any time, for example in a call to
+  /// another system, and does not delay the node's shutdown. `item` must not throw and must be safe
+  /// to repeat: the simulator runs some work items twice. If no thread can be started, `on_done`
+  /// runs without the work item.
   virtual void run_blocking(std::function<void()> item, caf::actor receiver, task on_done) {
     run(lane::idle, std::move(item), std::move(receiver), std::move(on_done));
   }

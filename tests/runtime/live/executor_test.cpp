@@ -1,5 +1,5 @@
-// Tests the live executor on real threads: work item order within a lane, inline execution, and
-// scheduling on the idle lane.
+// Tests the live executor on real threads: work item order within a lane, inline execution,
+// scheduling on the idle lane, and the pool for blocking work.
 #include "runtime/live/live_executor.hpp"
 
 #include <gtest/gtest.h>
@@ -7,8 +7,11 @@
 
 #include <filesystem>
 #include <future>
+#include <latch>
 #include <optional>
 #include <thread>
+#include <unistd.h>
+#include <utility>
 #include <vector>
 
 namespace understudy {
@@ -182,6 +185,51 @@ TEST(LiveExecutor, QueuesAnInlineWorkItemBehindARunningWorkItem) {
   EXPECT_EQ(ran, (std::vector<int>{1, 2}));
   items.try_run_inline(lane::log, [&ran] { ran.push_back(3); }, {}, {});
   EXPECT_EQ(ran.size(), 2u) << "a finished executor accepts no jobs";
+}
+
+/// Runs `item` as a blocking work item, and returns its future result.
+template <class Item>
+auto run_blocking_item(live_executor& items, Item item) {
+  const auto packaged = std::make_shared<std::packaged_task<decltype(item())()>>(std::move(item));
+  auto result = packaged->get_future();
+  items.run_blocking([packaged] { (*packaged)(); }, {}, {});
+  return result;
+}
+
+/// Runs blocking work items until one finds that its thread has run another. A thread is not yet
+/// back in the pool when its result is visible, so that may take several items.
+bool reuses_a_thread(live_executor& items) {
+  const auto is_reused = [] {
+    thread_local bool has_run = false;
+    return std::exchange(has_run, true);
+  };
+  for (int i = 0; i < 1000; ++i)
+    if (run_blocking_item(items, is_reused).get()) return true;
+  return false;
+}
+
+TEST(LiveExecutor, ReusesTheThreadsOfBlockingWorkItemsButQueuesNoneBehindAnother) {
+  live_executor items;
+  ASSERT_TRUE(reuses_a_thread(items));
+
+  // Each item ends only once all have started.
+  constexpr int count = 40;
+  const auto started = std::make_shared<std::latch>(count);
+  std::vector<std::future<void>> ends;
+  for (int i = 0; i < count; ++i)
+    ends.push_back(run_blocking_item(items, [started] { started->arrive_and_wait(); }));
+  for (auto& each : ends) each.get();
+}
+
+TEST(LiveExecutor, LeavesTheLowPriorityOfAJobToNoOtherWorkItem) {
+  live_executor items;
+  const auto niceness = [] { return ::nice(0); };
+  for (int i = 0; i < 20; ++i) {
+    const auto ended = std::make_shared<std::promise<void>>();
+    items.run_job({[ended] { ended->set_value(); }, "actor", {}}, {}, {});
+    ended->get_future().wait();
+    EXPECT_EQ(run_blocking_item(items, niceness).get(), niceness());
+  }
 }
 
 TEST(LiveExecutor, MayBeDestroyedByItsOwnThread) {

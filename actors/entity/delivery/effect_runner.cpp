@@ -4,8 +4,10 @@
 // 2. fetch() reads its committed record.
 // 3. run() checks whether it may start. run_on_thread() then runs an effect's handler, or
 //    call_actor() calls a plain actor.
-// 4. on_attempt() commits the result with finish(), or the failure with retry().
-// 5. release() frees the permit.
+// 4. on_attempt() commits a failure with retry(), or else keeps the result with collect_result().
+// 5. commit_results() submits the results with finish(). pass_on_permits() does steps 1 and 2 for
+//    the next effects, in the same batch.
+// 6. release() frees the permit.
 //
 // The queues are part of the *index*, the replica's in-memory list of pending work. An effect stays
 // in its queue until its end is committed, so the runner *holds* it: it hides the effect for a
@@ -23,6 +25,7 @@
 #include "actors/application/plain/send_isolation.hpp"
 #include "actors/entity/builtin_requests.hpp"
 #include "actors/entity/delivery/attempt_trace.hpp"
+#include "actors/entity/delivery/relay_pacer.hpp"
 #include "actors/entity/work/attempt_writes.hpp"
 #include "actors/entity/work/outbox.hpp"
 #include "actors/entity/work/stored_effect.hpp"
@@ -98,6 +101,7 @@ struct effect_runner::attempt {
   bool has_thrown = false;      ///< See send_verdict::thrown.
   /// True once finish() has tried to commit the result.
   bool has_tried_commit = false;
+  bool is_committed = false;  ///< True once the partition has confirmed the effect's end.
   result_kind result = result_kind::retry;
   /// The serialized reply, or the text of the failure.
   std::string content = "no thread could be started";
@@ -179,6 +183,11 @@ const detail::receiver_info* effect_runner::find_effect(const std::string& desti
   return found != nullptr && found->kind != detail::receiver_kind::entity ? found : nullptr;
 }
 
+bool effect_runner::is_plain_actor(const std::string& destination) const {
+  const auto* receiver = find_effect(destination);
+  return receiver != nullptr && receiver->kind == detail::receiver_kind::actor;
+}
+
 /// Returns how many attempts for `destination` may run at once. A receiver that this version lacks
 /// gets one permit, so that run() reports the obstacle.
 unsigned effect_runner::permit_count(const std::string& destination) const {
@@ -230,17 +239,7 @@ time_point effect_runner::start_due(const std::vector<std::uint32_t>& partitions
   std::vector<effect_id> permitted;
   for (const auto& [destination, from] : senders)
     next = std::min(next, fill_permits(destination, from, permitted));
-  std::map<std::uint32_t, std::vector<std::string>> claimed;  // By partition.
-  for (auto& [partition, name] : permitted) claimed[partition].push_back(std::move(name));
-
-  // The index has only the names of the effects, so read their records.
-  for (const auto& [partition, names] : claimed) {
-    for (auto first = names.begin(); first != names.end();) {
-      const auto last = first + std::min(names.end() - first, effects_per_fetch_max);
-      fetch(partition, {first, last});
-      first = last;
-    }
-  }
+  fetch_all(std::move(permitted), fetch_turn::any);
   schedule_report();
   return next;
 }
@@ -288,21 +287,82 @@ std::optional<effect_runner::effect_id> effect_runner::claim_permit(
     // A slow attempt has outlasted its hold, and so has reappeared in the queue.
     if (active_.contains(id)) continue;
 
-    // The generation later tells an ended effect from a reset index (stop_ended_attempts()).
-    const auto generation =
-        owner_.index.with(id.first, [](const partition_work& work) { return work.generation; });
-    const auto now = relay_.now();
-    active_.emplace(id, active_effect{.fetched_at = now,
-                                      .overdue_at = now + relay_.node().timing.stall_timeout,
-                                      .generation = generation,
-                                      .line = line,
-                                      .is_ranked = rank != effect_queue::unranked});
-    auto& used = permits_.at(destination);
-    ++used.of(line);
-    if (line != effect_line::suspects) used.last = line;
+    grant_permit(id, line).is_ranked = rank != effect_queue::unranked;
     return id;
   }
   return std::nullopt;
+}
+
+std::optional<effect_runner::effect_id> effect_runner::claim_successor(
+    const effect_result& previous) {
+  const auto partition = previous.id.first;
+  std::optional<std::string> name;
+  with_queue(partition, effect_destination(previous.id.second),
+             [&](const effect_queue& queue) { name = queue.successor_of(previous.id.second); });
+  if (!name) return std::nullopt;
+
+  effect_id id{partition, std::move(*name)};
+  if (active_.contains(id)) return std::nullopt;
+  hold(id, effect_lease);
+  grant_permit(id, effect_line::first_attempts).predecessor = previous.ended;
+  return id;
+}
+
+effect_runner::active_effect& effect_runner::grant_permit(const effect_id& id, effect_line line) {
+  auto& used = permits_.find(effect_destination(id.second))->second;
+  ++used.of(line);
+  if (line != effect_line::suspects) used.last = line;
+
+  // The generation later tells an ended effect from a reset index (has_ended()).
+  const auto generation =
+      owner_.index.with(id.first, [](const partition_work& work) { return work.generation; });
+  const auto now = relay_.now();
+  active_effect granted{.fetched_at = now,
+                        .overdue_at = now + relay_.node().timing.stall_timeout,
+                        .generation = generation,
+                        .line = line};
+  return active_.emplace(id, std::move(granted)).first->second;
+}
+
+/// Once a handler has returned, its permit can serve the next attempt while the result is
+/// committed. Until the commit, both count in permit_usage::total().
+void effect_runner::pass_on_permits(const std::string& destination,
+                                    const std::vector<effect_result>& results) {
+  // Only start_due() knows which effects may start during a pause or a scan.
+  const auto partitions = find_ready_();
+  const auto may_have_to_wait = [this](std::uint32_t partition) {
+    return paused_until_.contains(partition) ||
+           owner_.index.with(partition, [](auto& work) { return work.scan_cursor.has_value(); });
+  };
+  if (std::ranges::any_of(partitions, may_have_to_wait)) return;
+
+  // If the lines compete for the permits, the choice must wait for the commit. An order's charge
+  // causes its shipment only then, and would already have lost its permit to a retry that hangs.
+  const auto now = relay_.now();
+  for (const auto partition : partitions)
+    with_queue(partition, destination, [now](effect_queue& queue) { queue.wake(now); });
+  if (find_head(destination, effect_line::retries, partitions)) return;
+
+  // If the commits fail, the class stops at twice as many results as it has permits. A plain actor
+  // gets no extra permits, because its send_window counts the sends that await their commit.
+  auto& used = permits_.at(destination);
+  auto limit = used.window.size_at(now);
+  if (!is_plain_actor(destination)) limit += std::min(limit, used.committing);
+  std::vector<effect_id> claimed;
+  const auto has_free_permit = [&] { return used.total() < limit; };
+  while (has_free_permit()) {
+    auto id = claim_permit(destination, effect_line::first_attempts, partitions);
+    if (!id) break;
+    claimed.push_back(std::move(*id));
+  }
+
+  // The successors of sends in order are not due yet, and so get only the permits that are left.
+  for (const auto& previous : results) {
+    if (!has_free_permit()) break;
+    if (std::ranges::find(partitions, previous.id.first) == partitions.end()) continue;
+    if (auto id = claim_successor(previous)) claimed.push_back(std::move(*id));
+  }
+  fetch_all(std::move(claimed), fetch_turn::after_results);
 }
 
 std::optional<std::pair<effect_runner::effect_id, std::int64_t>> effect_runner::find_head(
@@ -394,9 +454,24 @@ void effect_runner::on_running_elsewhere(message::RunningEffects::Reader report)
 
 // -- Running an attempt
 
+/// The index has only the names of the effects, so their records must be read.
+void effect_runner::fetch_all(std::vector<effect_id> claimed, fetch_turn turn) {
+  std::map<std::uint32_t, std::vector<std::string>> by_partition;
+  for (auto& [partition, name] : claimed) by_partition[partition].push_back(std::move(name));
+
+  for (const auto& [partition, names] : by_partition) {
+    for (auto first = names.begin(); first != names.end();) {
+      const auto last = first + std::min(names.end() - first, effects_per_fetch_max);
+      fetch(partition, {first, last}, turn);
+      first = last;
+    }
+  }
+}
+
 /// Reads the records of the claimed effects, and runs them. The read goes through the replication
 /// protocol, and not to the local replica, so that a deposed leader starts no more effects.
-void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string>& names) {
+void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string>& names,
+                          fetch_turn turn) {
   client_.fetch(
       partition,
       [&](auto request) {
@@ -407,14 +482,23 @@ void effect_runner::fetch(std::uint32_t partition, const std::vector<std::string
         if (reply == nullptr) paused_until_[partition] = relay_.now() + effect_backoff_min;
         for (unsigned i = 0; i < names.size(); ++i) {
           const effect_id id{partition, names[i]};
-          if (reply == nullptr || i >= (*reply)->getRecords().size())
+          if (reply == nullptr || i >= (*reply)->getRecords().size()) {
             release(id, /*delay=*/{});  // The fetch has failed, or the batch was full.
-          else if (const auto record = text_of((*reply)->getRecords()[i]); record.empty())
-            release(id, effect_lease);  // Another node has finished the effect.
+            continue;
+          }
+
+          // The reply may have waited for a commit, and the effect may have ended meanwhile.
+          const auto record = text_of((*reply)->getRecords()[i]);
+          const auto predecessor = std::exchange(active_.at(id).predecessor, nullptr);
+          if (record.empty() || has_ended(id))
+            release(id, effect_lease);
+          else if (predecessor && !predecessor->is_committed)
+            release(id, /*delay=*/{});  // The queue keeps the effect until it is its turn.
           else
             run(id, std::string{record}, (*reply)->getNowMillis());
         }
-      });
+      },
+      turn);
 }
 
 /// Starts an attempt, or frees the permit again if the effect must wait: for an upgrade, for its
@@ -434,13 +518,15 @@ void effect_runner::run(const effect_id& id, std::string record, std::int64_t no
   }
 
   // The deadline has passed. The procedure that abandons the effect is due, but may be late.
-  if (pending->getDueMillis() != 0 && pending->getDueMillis() <= now_ms)
+  // The partition may have read `now_ms` long before the commit that the fetch has waited for.
+  auto& active = active_.at(id);
+  const auto latest_ms = now_ms + (relay_.now() - active.fetched_at) / 1ms;
+  if (pending->getDueMillis() != 0 && pending->getDueMillis() <= latest_ms)
     return defer(id, now_ms, effect_recheck_delay);
 
   // The partition's clock may have gone back since the last failure. Count from the failure then,
   // so that the backoff does not grow by the clock's step.
   const auto retry_clock_ms = std::max(now_ms, pending->getFailedMillis());
-  auto& active = active_.at(id);
   // After a failover, this node does not know when the retries became due. The fetch has now told
   // it the partition's time, so rank them, and choose again.
   if (!active.is_ranked) return rank_retries(id, retry_clock_ms);
@@ -621,9 +707,41 @@ void effect_runner::report_attempt(const attempt& ended, std::string_view outcom
 void effect_runner::on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended) {
   ended->length = relay_.now() - ended->started_at;
   ended->is_abandoned = ended->stop.stop_requested();
-  if (ended->result != attempt::result_kind::retry) return finish(id, ended);
+  if (ended->result != attempt::result_kind::retry) return collect_result(id, ended);
   report_attempt(*ended, "failed");
   retry(id, ended);
+}
+
+void effect_runner::collect_result(const effect_id& id, const std::shared_ptr<attempt>& ended) {
+  const std::string destination{effect_destination(id.second)};
+  auto& used = permits_.at(destination);
+  used.results.push_back({id, ended});
+
+  // Threads end one by one, and each result would cost a log entry of its own. Under a backlog, the
+  // result therefore lingers until the other attempts have ended. It lingers at most for as long as
+  // its fetch has taken, because that is what pass_on_permits() saves.
+  const bool are_others_under_way = used.results.size() + used.committing < used.total();
+  const bool lingers = are_others_under_way && !is_plain_actor(destination) &&
+                       owner_.index.effect_load(destination) == queue_load::backlogged;
+  const duration fetch_time = ended->started_at - active_.at(id).fetched_at;
+  const auto delay = lingers ? std::min(fetch_time, relay_pass_delay_per_round) : duration{0};
+  if (!next_commit_.bring_forward(relay_.now() + delay)) return;
+
+  // Even without a delay, the results that are already in the mailbox join this one.
+  const auto commit = next_commit_.arm([this] { commit_results(); });
+  if (delay == duration{0})
+    relay_.defer(commit);
+  else
+    relay_.after(delay, commit);
+}
+
+void effect_runner::commit_results() {
+  for (auto& [destination, used] : permits_) {
+    const auto results = std::exchange(used.results, {});
+    if (results.empty()) continue;
+    for (const auto& [id, ended] : results) finish(id, ended);
+    pass_on_permits(destination, results);
+  }
 }
 
 void effect_runner::retry(const effect_id& id, const std::shared_ptr<attempt>& ended) {
@@ -693,6 +811,7 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
   // The first try also delivers the effect's answer to its sender, which saves a commit. Later
   // tries do not, because the answer's handler may be why the first commit failed.
   const bool is_first_try = !std::exchange(ended->has_tried_commit, true);
+  if (is_first_try) ++permits_.find(effect_destination(id.second))->second.committing;
   client_.submit(
       id.first,
       [&](auto request) {
@@ -716,6 +835,9 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
           return;
         }
 
+        ended->is_committed = reply != nullptr;
+        --permits_.find(effect_destination(id.second))->second.committing;
+
         // If this request has not erased the record, something else has ended the effect. At the
         // first try, that was a cancellation. At a later one, it may have been an earlier try.
         const bool has_erased = reply != nullptr && (*reply)->getTotal() != 0;
@@ -736,9 +858,9 @@ void effect_runner::finish(const effect_id& id, const std::shared_ptr<attempt>& 
 
 void effect_runner::measure_backlog(const effect_id& id, message::StoredMessage::Reader effect) {
   const std::string destination{effect_destination(id.second)};
-  // The permit of `effect` is about to become free.
-  const std::uint64_t free_permits =
-      permit_count(destination) - permits_.at(destination).total() + 1;
+  // The permit of `effect` is about to become free, unless it has been passed on.
+  const auto permits = permit_count(destination) + 1;
+  const std::uint64_t free_permits = permits - std::min(permits, permits_.at(destination).total());
   const auto* awaiting = effect.getWantsAnswer() ? effect.getSender().getName().cStr() : "";
   owner_.index.with_effect_admission(destination, [&](auto& admission, std::uint64_t waiting) {
     meters_[destination].on_progress(destination,
@@ -817,14 +939,15 @@ bool effect_runner::has_failing_effects(std::string_view destination) const {
 /// An effect has ended if it has left the index. But the index is also emptied when the replica
 /// reloads or moves away, and the attempt must then continue. So the index must still have the
 /// generation in which the effect was claimed.
+bool effect_runner::has_ended(const effect_id& id) const {
+  return !is_pending(id) && owner_.index.with(id.first, [&](const partition_work& work) {
+    return work.generation == active_.at(id).generation;
+  });
+}
+
 void effect_runner::stop_ended_attempts() {
-  const auto has_ended = [this](const effect_id& id, const active_effect& effect) {
-    return !is_pending(id) && owner_.index.with(id.first, [&](const partition_work& work) {
-      return work.generation == effect.generation;
-    });
-  };
   for (auto& [id, effect] : active_) {
-    if (effect.stop.stop_possible() && !effect.stop.stop_requested() && has_ended(id, effect))
+    if (effect.stop.stop_possible() && !effect.stop.stop_requested() && has_ended(id))
       effect.stop.request_stop();
   }
 }

@@ -16,6 +16,13 @@
 /// be unfair to fast attempts: beside retries that hang, an order's charge would pass its permit to
 /// a retry, and its shipment would wait for a whole attempt again.
 ///
+/// Attempts share their round trips (group commit). The results that are ready travel in one batch,
+/// together with the fetch of the effects that get their permits next. The commit of the results
+/// then also confirms that read. No record is kept for later, so each attempt still starts from a
+/// reply of the partition. Under a backlog, a result waits briefly for the other attempts of its
+/// class. A send in order is fetched with the result of its predecessor, and starts only if that
+/// result was committed.
+///
 /// The sender's log decides how an effect ends. Each failed attempt is committed with `failEffect`,
 /// which abandons the effect at its limit. A deadline, a cancellation or a park rule erases the
 /// record, after which the runner asks a running attempt to stop, and its result counts no more.
@@ -46,10 +53,17 @@ namespace understudy::entities {
 
 class effect_runner {
  public:
+  using partition_finder = std::function<std::vector<std::uint32_t>()>;
+
   /// `wake` is called when a permit becomes free, so that the relay calls start_due() again.
+  /// `find_ready` returns the partitions whose effects may start now, as for start_due().
   effect_runner(node_actor& relay, const hosted_service& owner, outbox_client& client,
-                std::function<void()> wake)
-      : relay_(relay), owner_(owner), client_(client), wake_(std::move(wake)) {}
+                std::function<void()> wake, partition_finder find_ready)
+      : relay_(relay),
+        owner_(owner),
+        client_(client),
+        wake_(std::move(wake)),
+        find_ready_(std::move(find_ready)) {}
 
   /// Starts the effects of `partitions` that are due, within the limits.
   /// @returns the time at which the next effect that has a free permit is due, or
@@ -79,6 +93,13 @@ class effect_runner {
     bool is_ranked = true;                                       ///< See effect_queue::unranked.
     std::stop_source stop = std::stop_source{std::nostopstate};  ///< Set by run_on_thread().
     std::string sender = {};  ///< For example `order[o-13]`. Empty until the record is fetched.
+    /// The last attempt of the previous send in order, if the fetch travels with its result.
+    std::shared_ptr<const attempt> predecessor = {};
+  };
+  /// An attempt that ends its effect.
+  struct effect_result {
+    effect_id id;
+    std::shared_ptr<attempt> ended;
   };
   struct failed_attempt {
     std::uint32_t number = 0;
@@ -95,9 +116,12 @@ class effect_runner {
     send_window window;  ///< Only a plain actor ever narrows it.
     unsigned first_attempts = 0;
     unsigned retries = 0;
-    unsigned suspects = 0;  ///< At most one. Not a part of total().
+    unsigned suspects = 0;    ///< At most one. Not a part of total().
+    unsigned committing = 0;  ///< How many permits only await the commit of their result.
     time_point suspects_paused_until = {};
     effect_line last = effect_line::retries;  ///< The line that has got the latest permit.
+    /// These wait for commit_results(), and keep their permits meanwhile.
+    std::vector<effect_result> results = {};
 
     unsigned& of(effect_line line) {
       if (line == effect_line::suspects) return suspects;
@@ -110,6 +134,7 @@ class effect_runner {
 
   /// Returns the effect or the plain actor of `destination`, or null if the program lacks it.
   const detail::receiver_info* find_effect(const std::string& destination) const;
+  bool is_plain_actor(const std::string& destination) const;
   unsigned permit_count(const std::string& destination) const;
   /// Gives the free permits of `destination` to its effects in `partitions`, and adds those to
   /// `claimed`. Returns when to try again, or time_point::max().
@@ -120,6 +145,12 @@ class effect_runner {
   /// @returns nullopt if no effect is due.
   std::optional<effect_id> claim_permit(const std::string& destination, effect_line line,
                                         const std::vector<std::uint32_t>& partitions);
+  /// Gives a permit to the send in order that follows `previous`. Returns nullopt if there is none.
+  std::optional<effect_id> claim_successor(const effect_result& previous);
+  /// Makes the effect `id` active.
+  active_effect& grant_permit(const effect_id& id, effect_line line);
+  /// Fetches the effects that follow `results`, which have just been submitted.
+  void pass_on_permits(const std::string& destination, const std::vector<effect_result>& results);
   /// Returns the effect that has waited longest in `line`, and its rank, or nullopt.
   std::optional<std::pair<effect_id, std::int64_t>> find_head(
       const std::string& destination, effect_line line,
@@ -132,7 +163,8 @@ class effect_runner {
   void schedule_report();
   void report_running();
   void send_report(std::uint32_t partition, const std::vector<capnp::Data::Reader>& names);
-  void fetch(std::uint32_t partition, const std::vector<std::string>& names);
+  void fetch_all(std::vector<effect_id> claimed, fetch_turn turn);
+  void fetch(std::uint32_t partition, const std::vector<std::string>& names, fetch_turn turn);
   /// `now_ms` is the time of the partition.
   void run(const effect_id& id, std::string record, std::int64_t now_ms);
   void run_on_thread(const effect_id& id, const std::shared_ptr<attempt>& started,
@@ -145,6 +177,9 @@ class effect_runner {
   void wait_for_actor(const effect_id& id, attempt& ended, send_verdict verdict,
                       const std::string& cause);
   void on_attempt(const effect_id& id, const std::shared_ptr<attempt>& ended);
+  /// Keeps the result of `ended` for the next commit_results(), and schedules that call.
+  void collect_result(const effect_id& id, const std::shared_ptr<attempt>& ended);
+  void commit_results();
   /// Adds an attempt to the metrics, and reports its span.
   void report_attempt(const attempt& ended, std::string_view outcome) const;
   /// Commits a failed attempt, and schedules the next one.
@@ -167,6 +202,8 @@ class effect_runner {
   void back_off(const effect_id& id, std::uint32_t number, std::int64_t now_ms, duration delay);
   void hold(const effect_id& id, duration delay);
   bool is_pending(const effect_id& id) const;
+  /// Returns true if the local replica has applied the end of the active effect `id`.
+  bool has_ended(const effect_id& id) const;
   bool has_pending_effects(std::string_view destination) const;
   /// Returns true if a pending effect for `destination` has a committed failure.
   bool has_failing_effects(std::string_view destination) const;
@@ -175,8 +212,10 @@ class effect_runner {
   const hosted_service& owner_;
   outbox_client& client_;
   std::function<void()> wake_;
+  partition_finder find_ready_;
   /// The effects between their fetch and their release.
   std::map<effect_id, active_effect> active_;
+  alarm_timer next_commit_;  ///< For commit_results().
   timer report_timer_;
   /// By partition: until when a successor wants reports, although this node still seems to drive.
   std::map<std::uint32_t, time_point> reports_wanted_until_;

@@ -15,9 +15,11 @@ void outbox_client::submit(std::uint32_t partition, const request_filler& fill,
 }
 
 void outbox_client::fetch(std::uint32_t partition, const request_filler& fill,
-                          reply_handler on_reply) {
+                          reply_handler on_reply, fetch_turn turn) {
   if (!owner_.is_multi_writer) {
-    submit(partition, fill, std::move(on_reply));
+    submit_options options;
+    options.acknowledge = acknowledgement::quorum;
+    submit_to(owner_.name(), partition, options, fill, std::move(on_reply), turn);
     return;
   }
 
@@ -36,7 +38,7 @@ void outbox_client::fetch(std::uint32_t partition, const request_filler& fill,
 
 void outbox_client::submit_to(const std::string& service, std::uint32_t partition,
                               const submit_options& options, const request_filler& fill,
-                              reply_handler on_reply) {
+                              reply_handler on_reply, fetch_turn turn) {
   auto body = std::make_shared<capnp::MallocMessageBuilder>(64);
   auto request = body->initRoot<message::OutboxRequest>();
   request.setPartition(partition);
@@ -84,6 +86,7 @@ void outbox_client::submit_to(const std::string& service, std::uint32_t partitio
   request_source flow;
   if (request.isDeliver() || request.isFireTimers() || request.isFinishEffect())
     flow.subflow = request.which();
+  if (turn == fetch_turn::after_results) flow.subflow = message::OutboxRequest::FINISH_EFFECT;
   gateways_.submit(service, {capnp::typeId<message::OutboxRequest>(), std::move(body),
                              std::move(on_outcome), options, std::nullopt, flow});
 }

@@ -12,6 +12,12 @@
 
 namespace understudy::entities {
 
+/// When a fetch executes, if requests must wait in the scheduler.
+enum class fetch_turn {
+  any,
+  after_results,  ///< After the earlier `finishEffect` requests. Only with one leader.
+};
+
 class outbox_client {
  public:
   using request_filler = std::function<void(message::OutboxRequest::Builder)>;
@@ -26,10 +32,12 @@ class outbox_client {
   void submit(std::uint32_t partition, const request_filler& fill, reply_handler on_reply);
   /// Submits a read like submit(). With several writers, a replica shows changes before they are
   /// durable, so a write in the same batch makes the reply wait for the service's write quorum.
-  void fetch(std::uint32_t partition, const request_filler& fill, reply_handler on_reply);
+  void fetch(std::uint32_t partition, const request_filler& fill, reply_handler on_reply,
+             fetch_turn turn = fetch_turn::any);
   /// Submits a request to a partition of any service, with explicit options.
   void submit_to(const std::string& service, std::uint32_t partition, const submit_options& options,
-                 const request_filler& fill, reply_handler on_reply);
+                 const request_filler& fill, reply_handler on_reply,
+                 fetch_turn turn = fetch_turn::any);
   /// Returns the number of submitted requests that have no outcome yet.
   std::size_t pending_count() const { return pending_count_; }
 

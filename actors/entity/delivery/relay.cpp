@@ -126,9 +126,7 @@ class relay final : public node_actor {
     if (is_stopping() && effects_.is_idle()) return quit();
     effects_.stop_ended_attempts();
 
-    const auto view = node().view();
-    const bool is_held =
-        view->hold.holds_work() || node().observed->distrusted->is_apart_from(*view);
+    const bool is_held = is_work_held();
     std::vector<std::uint32_t> driven;
     for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
       // Rotates, so that the partitions share the limit on pending requests.
@@ -142,6 +140,12 @@ class relay final : public node_actor {
       driven.push_back(partition);
     }
     if (!is_held) start_effects(std::move(driven));
+  }
+
+  /// Returns true while no timer may fire, and no effect may start.
+  bool is_work_held() const {
+    const auto view = node().view();
+    return view->hold.holds_work() || node().observed->distrusted->is_apart_from(*view);
   }
 
   /// Runs once per second.
@@ -302,12 +306,32 @@ class relay final : public node_actor {
 
   // -- Effects
 
-  /// Starts the effects that are due. A new driver first waits for the previous driver's report of
-  /// its running effects.
+  /// Starts the effects that are due.
   void start_effects(std::vector<std::uint32_t> driven) {
+    const auto next = effects_.start_due(select_ready_partitions(std::move(driven)));
+    if (next != time_point::max()) pacer_.wake_at(next);
+  }
+
+  /// Returns the partitions whose effects may start now, between two passes.
+  std::vector<std::uint32_t> find_ready_partitions() {
+    if (is_work_held()) return {};
+    std::vector<std::uint32_t> driven;
+    for (std::uint32_t i = 0; i < owner_.partitions; ++i) {
+      // A reset of the index must first be noticed by a pass (rebuild_index()).
+      const bool has_effects = owner_.index.with(i, [&](const partition_work& work) {
+        return work.generation == partitions_[i].generation && !work.effects.empty();
+      });
+      if (has_effects && update_driver(i)) driven.push_back(i);
+    }
+    return select_ready_partitions(std::move(driven));
+  }
+
+  /// Returns those of `driven` whose effects may start now. A new driver first waits for the
+  /// previous driver's report of its running effects.
+  std::vector<std::uint32_t> select_ready_partitions(std::vector<std::uint32_t> driven) {
     // The deadline is unset until finish_effects() begins the shutdown.
     const bool is_node_stopping = node().entity_host->effects_deadline().load() != time_point{};
-    if (is_node_stopping) return;
+    if (is_node_stopping) return {};
 
     std::erase_if(driven, [this](std::uint32_t partition) {
       const auto start_at =
@@ -316,8 +340,7 @@ class relay final : public node_actor {
       pacer_.wake_at(start_at);
       return true;
     });
-    if (const auto next = effects_.start_due(driven); next != time_point::max())
-      pacer_.wake_at(next);
+    return driven;
   }
 
   /// Starts a graceful shutdown, which pass() ends once the running effects are committed.
@@ -339,7 +362,8 @@ class relay final : public node_actor {
   std::vector<partition_progress> partitions_;
   relay_pacer pacer_{*this, [this](std::uint64_t number) { pass(number); }};
   outbox_client client_{*this, owner_};
-  effect_runner effects_{*this, owner_, client_, [this] { pacer_.wake_at(now()); }};
+  effect_runner effects_{*this, owner_, client_, [this] { pacer_.wake_at(now()); },
+                         [this] { return find_ready_partitions(); }};
   std::map<actor_key, std::uint32_t> partition_by_replica_;
   std::map<node_id, bool> is_alive_;
   work_gauges gauges_;

@@ -118,6 +118,18 @@ bool effect_queue::awaits_turn(std::string_view name) const {
   return found != items_.end() && found->second.awaits_turn;
 }
 
+std::optional<std::string> effect_queue::successor_of(std::string_view name) const {
+  const auto found = items_.find(name);
+  if (found == items_.end()) return std::nullopt;
+  const auto* sender = found->second.sender;
+  if (sender == nullptr || found->second.awaits_turn || sender->second.size() == 1)
+    return std::nullopt;
+
+  const auto& [next_name, next] = *items_.find(*std::next(sender->second.begin()));
+  if (next.returns_at || next.line != effect_line::first_attempts) return std::nullopt;
+  return next_name;
+}
+
 void effect_queue::hold(std::string_view name, time_point until) {
   change(name, [&](item& effect) {
     effect.returns_at = until;

@@ -78,6 +78,9 @@ class effect_queue {
   bool contains(std::string_view name) const { return items_.contains(name); }
   /// Returns true if the effect `name` waits for an earlier effect of its sender.
   bool awaits_turn(std::string_view name) const;
+  /// Returns the effect whose turn comes when `name` is erased. Returns nullopt if there is none,
+  /// or if that effect would not join the first attempts at once.
+  std::optional<std::string> successor_of(std::string_view name) const;
   /// Returns true if any effect runs in order.
   bool has_ordered_effects() const { return !senders_.empty(); }
   std::size_t size() const { return items_.size(); }

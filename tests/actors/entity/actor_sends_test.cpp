@@ -5,6 +5,9 @@
 #include "actors/entity/work/stored_record.hpp"
 #include "tests/actors/entity/backup_cluster.hpp"
 
+#include <map>
+#include <ranges>
+
 #include "messages/entity.capnp.h"
 #include "tests/actors/application/plain/plain.capnp.h"
 
@@ -440,6 +443,45 @@ TYPED_TEST(OrderedSends, KeepTheirOrderAndNumbersAcrossEraseAndMorePartitions) {
   restored.advance(2min);
   EXPECT_THAT(this->seen.texts(), ElementsAre("1", "2", "3", "4"));
   this->expect_growing_numbers();
+}
+
+TEST(OrderedEffects, TakeOneRoundTripEach) {
+  constexpr unsigned count = 30;
+  constexpr us::duration round_trip = 40ms;
+  outside seen;
+  sending_cluster cluster{seen};
+  std::map<std::string, us::duration> starts;  // By id.
+  seen.respond = [&](const attempt& each) { starts.try_emplace(each.id, cluster.now()); };
+  cluster.run<mirror>("k", [](auto out) { out.setCount(count); });
+  cluster.network().set_delay(round_trip / 2, round_trip / 2);
+  cluster.advance(4 * count * round_trip);
+  ASSERT_EQ(starts.size(), count);
+
+  // The simulated thread of an attempt takes about half a round trip.
+  const auto [first, last] = std::ranges::minmax(starts | std::views::values);
+  EXPECT_LT((last - first) / (count - 1), 2 * round_trip);
+}
+
+// A full node refuses the result, which becomes a dead letter, but still serves the next fetch.
+TEST(OrderedEffects, WaitWhileTheEndOfThePreviousOneIsRefused) {
+  outside seen;
+  seen.respond = [](const attempt& each) {
+    if (each.text != "first") return;
+    us::simulate_work(1s);
+    throw us::rejected{"on purpose" + std::string(1000, '!')};
+  };
+  sending_cluster cluster{seen};
+  const us::ref<careless_exporter> exporter{"k"};
+  const std::string large(16u << 10, 'x');  // Uses up the headroom of background work.
+  for (const auto& text : {std::string{"first"}, large})
+    ASSERT_TRUE(cluster.client_at("a").call<Note>(exporter, note(text)).wait().done());
+  for (const auto& name : cluster.nodes()) limit_memory(cluster.node(name), 0);
+  cluster.advance(3s);
+  EXPECT_EQ(seen.texts().size(), 1u);
+
+  for (const auto& name : cluster.nodes()) limit_memory(cluster.node(name), std::nullopt);
+  cluster.advance(5s);
+  EXPECT_EQ(seen.texts().size(), 2u);
 }
 
 // The sender's node may run a release in which the actor is not `in_order` yet.

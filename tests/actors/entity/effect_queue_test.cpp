@@ -60,6 +60,19 @@ TEST_F(EffectQueue, OffersOnlyTheOldestOrderedEffectOfASenderInWhateverOrderThey
   EXPECT_FALSE(queue.has_ordered_effects());
 }
 
+TEST_F(EffectQueue, NamesASuccessorOnlyForASendersOldestEffectAndUnlessItIsHeld) {
+  put("unordered");
+  for (const auto* name : {"1", "2", "3"}) {
+    capnp::MallocMessageBuilder record{32};
+    record.initRoot<message::StoredMessage>().setSequenceNumber(1);
+    queue.put(name, record.getRoot<message::StoredMessage>(), 1, 0);
+  }
+  EXPECT_EQ(queue.successor_of("1"), "2");
+  for (const auto* name : {"2", "3", "unordered", "ended"}) EXPECT_FALSE(queue.successor_of(name));
+  queue.hold("2", now + 1s);
+  EXPECT_FALSE(queue.successor_of("1"));
+}
+
 TEST_F(EffectQueue, EndsABackoffForAnOperatorInEitherOrder) {
   put("a", 1, 10, true);
   queue.back_off("a", 1, 99, now + 24h);

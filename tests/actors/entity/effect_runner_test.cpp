@@ -1,7 +1,9 @@
 // Tests when the attempts of an effect start and stop, in the simulated cluster.
 #include "tests/actors/entity/courier_cluster.hpp"
 
+#include <algorithm>
 #include <map>
+#include <ranges>
 #include <stop_token>
 
 namespace courier::attempts {
@@ -59,6 +61,23 @@ TEST_F(EffectRunner, RunsNoMoreAttemptsThanItsConcurrency) {
   EXPECT_EQ(starts.size(), 2u);
   cluster.advance(20s);
   EXPECT_EQ(starts.size(), 5u);
+}
+
+TEST_F(EffectRunner, FetchesTheNextEffectsInTheRoundTripOfTheResults) {
+  constexpr unsigned count = 40;
+  constexpr us::duration round_trip = 40ms;
+  attempts_run([] {});
+  cluster.advance(2s);
+  cluster.network().set_delay(round_trip / 2, round_trip / 2);
+  for (unsigned i = 0; i < count; ++i) cluster.client_at("a").call<Mail>(us::ref<office>{"k"});
+  cluster.advance(3 * count * round_trip);
+  ASSERT_EQ(starts.size(), count);
+
+  // The simulated thread of an attempt takes about half a round trip.
+  const auto [first, last] = std::ranges::minmax(
+      starts | std::views::transform([](const auto& each) { return each.second.front(); }));
+  const auto turns = count / printer::concurrency - 1;
+  EXPECT_LT((last - first) / turns, 2.4 * round_trip);
 }
 
 TEST_F(EffectRunner, WaitsForTheDelayThatAnAttemptAsksForAlsoAfterAFailover) {

@@ -1,5 +1,7 @@
 #include "messages/flat_copy.hpp"
 
+#include <capnp/message.h>
+
 #include <array>
 #include <cstdint>
 #include <cstring>
@@ -17,6 +19,8 @@ class wire_pointer {
 
   bool is_null() const { return bits_ == 0; }
   bool is_struct() const { return (bits_ & 3) == 0; }
+  /// A struct without fields takes no space, and its pointer has the offset -1.
+  bool is_empty_struct() const { return bits_ == 0xfffffffc; }
   bool is_list() const { return (bits_ & 3) == 1; }
   /// Returns the distance in words from the end of the pointer to the pointer's target. For the tag
   /// word of a struct list, returns the number of structs.
@@ -36,29 +40,41 @@ class wire_pointer {
 };
 
 /// Traverses Cap'n Proto pointers and checks that each target begins where the previous object
-/// ends.
+/// ends. Reads at most `words_max` words from `begin` on, whatever the pointers say.
 class contiguity_checker {
  public:
-  explicit contiguity_checker(const capnp::word* begin) : end_(begin) {}
+  explicit contiguity_checker(const capnp::word* begin, std::size_t words_max = SIZE_MAX)
+      : end_(begin), words_left_(words_max) {}
   const capnp::word* end() const { return end_; }
 
   /// Advances end() past `count` structs and all objects that the structs point to. Returns false
-  /// if an object is not contiguous with the previous object.
+  /// if an object is not contiguous with the previous object, or is nested too deeply.
   bool skip_structs(std::size_t count, std::size_t data_words, std::size_t pointer_count) {
     const auto* position = end_;
-    end_ += count * (data_words + pointer_count);
-    for (std::size_t i = 0; i < count && pointer_count > 0; ++i) {
+    if (!skip_words(count * (data_words + pointer_count))) return false;
+    if (pointer_count == 0) return true;
+    if (levels_left_ == 0) return false;
+
+    --levels_left_;
+    for (std::size_t i = 0; i < count; ++i) {
       position += data_words;
       for (const auto* last = position + pointer_count; position < last; ++position)
         if (!skip_target(position)) return false;
     }
+    ++levels_left_;
     return true;
   }
 
  private:
+  bool skip_words(std::size_t count) {
+    if (count > words_left_) return false;
+    words_left_ -= count;
+    end_ += count;
+    return true;
+  }
   bool skip_target(const capnp::word* position) {
     const wire_pointer pointer{position};
-    if (pointer.is_null()) return true;
+    if (pointer.is_null() || pointer.is_empty_struct()) return true;
     if (pointer.offset() != end_ - position - 1) return false;
     if (pointer.is_struct()) return skip_structs(1, pointer.data_words(), pointer.pointer_count());
     return pointer.is_list() && skip_list(pointer);
@@ -67,21 +83,30 @@ class contiguity_checker {
     if (pointer.element_size() == capnp::ElementSize::POINTER)
       return skip_structs(1, 0, pointer.count());
     if (pointer.element_size() == capnp::ElementSize::INLINE_COMPOSITE) {
-      const wire_pointer tag{end_++};
+      if (!skip_words(1)) return false;
+      const wire_pointer tag{end_ - 1};
       const auto count = static_cast<std::size_t>(tag.offset());
-      return tag.offset() >= 0 &&
+      return tag.is_struct() && tag.offset() >= 0 &&
              count * (tag.data_words() + tag.pointer_count()) == pointer.count() &&
              skip_structs(count, tag.data_words(), tag.pointer_count());
     }
     static constexpr std::array<std::size_t, 6> bits{0, 1, 8, 16, 32, 64};
-    end_ += (pointer.count() * bits[static_cast<std::size_t>(pointer.element_size())] + 63) / 64;
-    return true;
+    const auto element_bits = bits[static_cast<std::size_t>(pointer.element_size())];
+    return skip_words((pointer.count() * element_bits + 63) / 64);
   }
 
   const capnp::word* end_;
+  std::size_t words_left_;
+  int levels_left_ = capnp::ReaderOptions{}.nestingLimit;
 };
 
 }  // namespace
+
+bool is_flat_segment(kj::ArrayPtr<const capnp::word> segment) {
+  // The segment begins with the root pointer, like a struct that has this one field.
+  contiguity_checker checker{segment.begin(), segment.size()};
+  return checker.skip_structs(1, 0, 1) && checker.end() == segment.end();
+}
 
 bool flat_copy(capnp::AnyStruct::Reader source, std::string& out) {
   const auto data = source.getDataSection();

@@ -1,5 +1,5 @@
 #pragma once
-/// Copies a Cap'n Proto struct out of a frame (a message between actors) with a single memcpy.
+/// Copies a Cap'n Proto struct out of a frame or a stored record with a single memcpy.
 ///
 /// Cap'n Proto pointers are relative, so a struct can be copied verbatim if the struct and all
 /// objects that it points to are contiguous. That is the case when the fields were filled in schema
@@ -11,6 +11,10 @@
 #include <string>
 
 namespace understudy {
+
+/// Returns true if `segment` is a whole message whose objects are contiguous and fill it. It then
+/// has no holes, and no pointer leaves it or shares its target. `segment` may hold any bytes.
+[[nodiscard]] bool is_flat_segment(kj::ArrayPtr<const capnp::word> segment);
 
 /// Replaces `out` with a serialized Cap'n Proto message whose root is a copy of `source`. Returns
 /// false and leaves `out` unchanged if `source` is empty or not contiguous. The caller must then

@@ -178,7 +178,7 @@ void entity_transaction::run(kj::FunctionParam<void()> code) {
   check_answer();
   for (const auto& each : tables_) each.check_pages();
   if (has_changed_data()) check_values();
-  new_state_ = run_.state.edited_bytes();
+  new_state_ = run_.state.take_edited_bytes();
   check_result();
 }
 

@@ -107,6 +107,7 @@ fuzz_target(json
 fuzz_target(capnp
             SOURCES tests/fuzz/capnp_fuzz.cpp LINK us_runtime test_schemas
             PRODUCT runtime/core/transport/capnp_body.cpp runtime/core/records/unknown_fields.cpp runtime/core/records/record.cpp
+                    messages/flat_copy.cpp
                     runtime/core/calls/request_budget.cpp
                     runtime/core/json/json_decoder.cpp runtime/core/json/json_document.cpp runtime/core/json/json_encoder.cpp
                     runtime/core/records/compiled_schema.cpp

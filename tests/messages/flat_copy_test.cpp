@@ -1,10 +1,11 @@
-// Unit tests for flat_copy(), which copies a contiguous Cap'n Proto struct as one block of bytes.
+// Unit tests for finding contiguous Cap'n Proto structs, and copying them as one block of bytes.
 #include "messages/flat_copy.hpp"
 #include "tests/messages/frame_samples.hpp"
 
 #include <gtest/gtest.h>
 
 #include <random>
+#include <vector>
 
 #include "tests/messages/evolution_new.capnp.h"
 
@@ -66,6 +67,24 @@ TEST(FlatCopy, CopiesCorruptFramesCorrectlyOrRejectsThem) {
     if (frame::decode(damaged, {}, f) == frame_error::none && !checked_copy(f).empty()) ++copied;
   }
   EXPECT_GT(copied, 1000);
+}
+
+TEST(FlatSegment, HasNoHoleAndNoPointerBeyondItsEnd) {
+  capnp::MallocMessageBuilder message;
+  auto order = message.initRoot<later::Order>();
+  fill_in_order(order);
+  const auto whole = message.getSegmentsForOutput()[0];
+  EXPECT_TRUE(is_flat_segment(whole));
+  for (std::size_t size = 0; size < whole.size(); ++size) {
+    // A sanitizer notices a read beyond the copy.
+    const auto start = whole.slice(0, size).asBytes();
+    const std::vector<kj::byte> part(start.begin(), start.end());
+    EXPECT_FALSE(is_flat_segment({reinterpret_cast<const capnp::word*>(part.data()), size}))
+        << size;
+  }
+
+  (void)order.disownNotes();
+  EXPECT_FALSE(is_flat_segment(message.getSegmentsForOutput()[0]));
 }
 
 }  // namespace

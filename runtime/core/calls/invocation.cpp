@@ -26,25 +26,41 @@ void check_entity_key(std::string_view key) {
                    quote_key(key)};
 }
 
+void staged_state::load(std::string_view stored) {
+  stored_bytes_ = stored;
+  stored_.emplace(as_words(stored), record_reader_options());
+}
+
+capnp::MessageBuilder& staged_state::edited() {
+  if (large_builder_) return *large_builder_;
+  if (!small_builder_) small_builder_.emplace();
+  return *small_builder_;
+}
+
 capnp::AnyPointer::Reader staged_state::stored() {
   return stored_ ? stored_->getRoot<capnp::AnyPointer>() : capnp::AnyPointer::Reader{};
 }
 
 capnp::AnyPointer::Reader staged_state::current() {
-  if (is_edited_) return edited_->getRoot<capnp::AnyPointer>().asReader();
+  if (is_edited_) return edited().getRoot<capnp::AnyPointer>().asReader();
   return was_erased_ ? capnp::AnyPointer::Reader{} : stored();
 }
 
 capnp::AnyPointer::Reader staged_state::read() {
   if (!is_edited_) return current();
   if (!snapshots_) snapshots_ = std::make_shared<snapshots>();
-  return snapshots_->show(*edited_);
+  return snapshots_->show(edited());
 }
 
 capnp::AnyPointer::Builder staged_state::edit() {
-  if (is_edited_) return edited_->getRoot<capnp::AnyPointer>();
+  if (is_edited_) return edited().getRoot<capnp::AnyPointer>();
 
   // Copy on write: the stored bytes must stay unchanged in case the handler throws.
+  if (!was_erased_ && edit_builder::is_suited_to(stored_bytes_)) {
+    large_builder_ = std::make_unique<edit_builder>(stored_bytes_);
+    is_edited_ = true;
+    return large_builder_->getRoot<capnp::AnyPointer>();
+  }
   const auto original = current();
   auto root = replace();
   root.set(original);
@@ -52,8 +68,7 @@ capnp::AnyPointer::Builder staged_state::edit() {
 }
 
 capnp::AnyPointer::Builder staged_state::replace() {
-  if (!edited_) edited_.emplace();
-  auto root = edited_->getRoot<capnp::AnyPointer>();
+  auto root = edited().getRoot<capnp::AnyPointer>();
 
   // The handler may still hold a Reader of the previous root, so keep that root as an orphan.
   if (!root.isNull()) retired_.push_back(root.disown());
@@ -66,10 +81,11 @@ void staged_state::erase() {
   was_erased_ = true;
 }
 
-std::optional<std::string> staged_state::edited_bytes() {
+std::optional<std::string> staged_state::take_edited_bytes() {
   // Dropping the orphans zeroes them, so that no replaced state reaches the disk.
   retired_.clear();
-  return is_edited_ ? std::optional{to_bytes(*edited_)} : std::nullopt;
+  if (!is_edited_) return std::nullopt;
+  return large_builder_ ? large_builder_->take_bytes() : to_bytes(edited());
 }
 
 }  // namespace understudy::detail

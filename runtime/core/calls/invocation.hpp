@@ -122,7 +122,7 @@ using deferred_reply = std::function<void(response_kind, std::string content, st
 class staged_state {
  public:
   /// Starts from the serialized state `stored`, which must outlive this object.
-  void load(std::string_view stored) { stored_.emplace(as_words(stored), record_reader_options()); }
+  void load(std::string_view stored);
 
   bool exists() const { return is_edited_ || (stored_ && !was_erased_); }
   /// Returns the current state, which is a null pointer if the entity does not exist.
@@ -143,13 +143,19 @@ class staged_state {
   /// Returns true if the new state, if there is one, does not derive from the stored state.
   bool was_erased() const { return was_erased_; }
   /// Returns the serialized new state, or nullopt if the handler has left no edited state.
-  /// Invalidates the Readers of replaced and deleted states.
-  std::optional<std::string> edited_bytes();
+  /// Afterwards, nobody may read or edit a new state, or use a Reader or a Builder of one.
+  std::optional<std::string> take_edited_bytes();
 
  private:
+  /// Returns the builder of the new state, and creates an empty one if there is none.
+  capnp::MessageBuilder& edited();
+
+  std::string_view stored_bytes_;
   std::optional<capnp::FlatArrayMessageReader> stored_;
-  std::optional<small_message_builder> edited_;
-  /// The replaced and deleted roots of `edited_`, which Cap'n Proto would otherwise zero.
+  /// At most one of the two builders exists.
+  std::optional<small_message_builder> small_builder_;
+  std::unique_ptr<edit_builder> large_builder_;
+  /// The replaced and deleted roots of edited(), which Cap'n Proto would otherwise zero.
   std::vector<capnp::Orphan<capnp::AnyPointer>> retired_;
   std::shared_ptr<snapshots> snapshots_;  ///< Null until a read follows an edit.
   bool is_edited_ = false;

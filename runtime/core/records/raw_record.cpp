@@ -109,6 +109,10 @@ capnp::AnyPointer::Builder raw_record::edited_value(capnp::StructSchema type) {
   auto root = start_value(type, /*overwrites=*/false);
   if (stored.isNull()) return root;
   if (auto* texts = erased_text_check::current()) texts->add_stored(type, stored, stored_);
+  if (edit_builder::is_suited_to(*stored_->bytes)) {
+    builder_ = std::make_unique<edit_builder>(*stored_->bytes);
+    return builder_->getRoot<capnp::AnyPointer>();
+  }
   root.set(stored);
   return root;
 }

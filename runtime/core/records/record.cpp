@@ -1,5 +1,7 @@
 #include <understudy/record.hpp>
 
+#include "messages/flat_copy.hpp"
+#include "runtime/core/bytes.hpp"
 #include "runtime/core/calls/request_budget.hpp"
 #include "runtime/core/records/write_rules.hpp"
 
@@ -12,6 +14,8 @@
 namespace understudy {
 
 namespace {
+
+constexpr std::size_t scratch_segment_bytes = 4096;
 
 /// Returns the serialized size of `message`, including the objects that nothing refers to any more.
 std::size_t allocated_bytes(capnp::MessageBuilder& message) {
@@ -26,7 +30,10 @@ std::optional<std::size_t> compacted_bytes(capnp::MessageBuilder& message) {
   const auto allocated = allocated_bytes(message);
   if (allocated <= header_bytes + waste_bytes_max) return std::nullopt;
 
-  // Cap'n Proto never reuses the space of a replaced object, so an edited message has holes.
+  // Cap'n Proto never reuses the space of a replaced object, so an edited message may have holes.
+  // Ruling them out is faster than measuring them.
+  const auto segments = message.getSegmentsForOutput();
+  if (segments.size() == 1 && is_flat_segment(segments[0])) return std::nullopt;
   const auto live_words = message.getRoot<capnp::AnyPointer>().targetSize().wordCount;
   const auto live = header_bytes + live_words * sizeof(capnp::word);
   return allocated > live + waste_bytes_max ? std::optional{live} : std::nullopt;
@@ -54,6 +61,45 @@ std::size_t next_segment_words(std::size_t used_words, std::size_t words_min) {
   return std::max(words_min, std::min(used_words, step_words_max));
 }
 
+/// Adds a further segment of `message` to `segments` and to `charge`, and returns the segment.
+kj::ArrayPtr<capnp::word> add_extra_segment(capnp::MessageBuilder& message, unsigned words_min,
+                                            std::vector<std::unique_ptr<capnp::word[]>>& segments,
+                                            memory_charge& charge) {
+  const auto used = used_words_of(message);
+  check_growth(message, used, words_min);
+  const auto count = next_segment_words(used, words_min);
+  charge.add(count * sizeof(capnp::word));
+  segments.push_back(std::make_unique<capnp::word[]>(count));
+  return {segments.back().get(), count};
+}
+
+/// Turns `bytes`, which hold a free word and then a segment of `used_words`, into a serialized
+/// message: fills in the segment table (the count minus one, and the size), and cuts off the rest.
+void finish_single_segment(std::string& bytes, std::size_t used_words) {
+  const std::uint32_t table[2] = {0, static_cast<std::uint32_t>(used_words)};
+  std::memcpy(bytes.data(), table, sizeof table);
+  bytes.resize((used_words + 1) * sizeof(capnp::word));
+}
+
+/// Serializes a deep copy of `message`, which leaves the holes behind and takes `size` bytes.
+std::string compacted_copy(capnp::MessageBuilder& message, std::size_t size) {
+  std::string bytes;
+  in_place_builder copy{bytes, size / sizeof(capnp::word)};
+  copy.getRoot<capnp::AnyPointer>().set(message.getRoot<capnp::AnyPointer>().asReader());
+  copy.finish();
+  return bytes;
+}
+
+/// Returns true if the serialized message `bytes` consists of one flat segment.
+bool is_flat_message(std::string_view bytes) {
+  const auto words = as_words(bytes);
+  if (words.size() == 0 || bytes.size() % sizeof(capnp::word) != 0) return false;
+  const auto segment = words.slice(1, words.size());
+  const auto further_segments = get_u32(bytes.data());
+  const auto segment_words = get_u32(bytes.data() + sizeof further_segments);
+  return further_segments == 0 && segment_words == segment.size() && is_flat_segment(segment);
+}
+
 }  // namespace
 
 std::size_t size_in_bytes(capnp::MessageBuilder& message) {
@@ -78,15 +124,9 @@ void append_bytes(std::string& to, capnp::MessageBuilder& message) {
 }
 
 std::string to_bytes(capnp::MessageBuilder& message) {
+  if (const auto size = compacted_bytes(message)) return compacted_copy(message, *size);
   std::string bytes;
-  if (const auto size = compacted_bytes(message)) {
-    // A deep copy leaves the holes behind.
-    in_place_builder copy{bytes, *size / sizeof(capnp::word)};
-    copy.getRoot<capnp::AnyPointer>().set(message.getRoot<capnp::AnyPointer>().asReader());
-    copy.finish();
-  } else {
-    append_bytes(bytes, message);
-  }
+  append_bytes(bytes, message);
   return bytes;
 }
 
@@ -140,7 +180,7 @@ kj::ArrayPtr<capnp::word> counted_message_builder::allocateSegment(unsigned word
 
 /// The first segment of a message, which Cap'n Proto requires to be zeroed.
 struct scratch_segment::memory {
-  alignas(capnp::word) kj::byte bytes[4096] = {};
+  alignas(capnp::word) kj::byte bytes[scratch_segment_bytes] = {};
 };
 
 /// The unused segments of one thread, which spare most messages an allocation.
@@ -196,12 +236,7 @@ kj::ArrayPtr<capnp::word> in_place_builder::allocateSegment(unsigned words_min) 
   }
 
   // The string cannot grow, because the message points into it.
-  const auto used = used_words_of(*this);
-  check_growth(*this, used, words_min);
-  const auto count = next_segment_words(used, words_min);
-  charge_.add(count * sizeof(capnp::word));
-  extra_segments_.push_back(std::make_unique<capnp::word[]>(count));
-  return {extra_segments_.back().get(), count};
+  return add_extra_segment(*this, words_min, extra_segments_, charge_);
 }
 
 void in_place_builder::finish() {
@@ -211,11 +246,62 @@ void in_place_builder::finish() {
     out_ = to_bytes(*this);
     return;
   }
+  finish_single_segment(out_, segments[0].size());
+}
 
-  // Fill in the segment table (the count minus one, and the size), and cut off the unused rest.
-  const std::uint32_t table[2] = {0, static_cast<std::uint32_t>(segments[0].size())};
-  std::memcpy(out_.data(), table, sizeof table);
-  out_.resize((segments[0].size() + 1) * sizeof(capnp::word));
+/// The memory of an edit_builder, which must exist before its base class does.
+struct edit_builder::first_segment {
+  /// Copies `stored` verbatim if that is safe, and otherwise leaves the root pointer null.
+  ///
+  /// A Builder checks no bounds, and a record from an import may hold any bytes. A hole may hold
+  /// bytes that were meant to be erased. A flat message has neither.
+  explicit first_segment(std::string_view stored) {
+    // A further segment is as large as the message, so leave room for a few new texts in this one.
+    constexpr std::size_t spare_bytes = scratch_segment_bytes / 4;
+    const auto words = (stored.size() + spare_bytes) / sizeof(capnp::word);
+    bytes.reserve(words * sizeof(capnp::word));
+    if (is_flat_message(stored)) {
+      bytes.append(stored);
+      content.wordsUsed = as_words(stored).size() - 1;
+    }
+    bytes.resize(words * sizeof(capnp::word));
+    content.space = kj::arrayPtr(reinterpret_cast<capnp::word*>(bytes.data()) + 1, words - 1);
+  }
+
+  std::string bytes;
+  /// Lies behind the word for the segment table. Even an empty message has its root pointer.
+  capnp::MessageBuilder::SegmentInit content{.space = nullptr, .wordsUsed = 1};
+};
+
+bool edit_builder::is_suited_to(std::string_view stored) {
+  return stored.size() > scratch_segment_bytes;
+}
+
+// The string is too long to lie inside its object, so moving it leaves the segment in its place.
+edit_builder::edit_builder(first_segment&& first)
+    : MessageBuilder(kj::arrayPtr(&first.content, 1)), bytes_(std::move(first.bytes)) {}
+
+edit_builder::edit_builder(std::string_view stored) : edit_builder(first_segment{stored}) {
+  charge_.add(bytes_.size());
+  auto root = getRoot<capnp::AnyPointer>();
+  if (!root.isNull()) return;
+
+  // The deep copy checks each pointer. Its result is flat, which speeds up the next edit.
+  capnp::FlatArrayMessageReader reader{as_words(stored), record_reader_options()};
+  root.set(reader.getRoot<capnp::AnyPointer>());
+}
+
+kj::ArrayPtr<capnp::word> edit_builder::allocateSegment(unsigned words_min) {
+  return add_extra_segment(*this, words_min, extra_segments_, charge_);
+}
+
+std::string edit_builder::take_bytes() {
+  const auto segments = getSegmentsForOutput();
+  if (segments.size() > 1) return to_bytes(*this);
+  const auto used_words = segments[0].size();
+  if (const auto size = compacted_bytes(*this)) return compacted_copy(*this, *size);
+  finish_single_segment(bytes_, used_words);
+  return std::move(bytes_);
 }
 
 capnp::ReaderOptions record_reader_options() {

@@ -236,6 +236,29 @@ class in_place_builder final : public capnp::MessageBuilder {
   memory_charge charge_;
 };
 
+/// @internal A message builder that starts as a copy of a large stored value. The copy lies in a
+///   string, which can become the new stored value without a further copy.
+class edit_builder final : public capnp::MessageBuilder {
+ public:
+  /// @internal Returns true if `stored` is too large for a small_message_builder.
+  static bool is_suited_to(std::string_view stored);
+  /// @internal Copies `stored`, a message in the Cap'n Proto stream format.
+  /// @throws kj::Exception if `stored` is malformed.
+  explicit edit_builder(std::string_view stored);
+  /// @internal Returns what to_bytes() would. Invalidates all Readers and Builders of the message.
+  std::string take_bytes();
+
+ private:
+  struct first_segment;
+
+  explicit edit_builder(first_segment&& first);
+  kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override;
+
+  std::string bytes_;  ///< The segment table, and the first segment with its unused rest.
+  std::vector<std::unique_ptr<capnp::word[]>> extra_segments_;
+  memory_charge charge_;
+};
+
 /// Returns the reader options for trusted bytes that the service itself has stored. The options
 /// disable Cap'n Proto's traversal limit, so a handler can read a record any number of times.
 capnp::ReaderOptions record_reader_options();
@@ -300,7 +323,7 @@ class raw_record {
   memory_charge charge_;
   std::string key_;
   std::shared_ptr<loaded_value> stored_;  ///< Null until it is loaded.
-  std::unique_ptr<small_message_builder> builder_;
+  std::unique_ptr<capnp::MessageBuilder> builder_;
   std::unique_ptr<snapshots> snapshots_;  ///< Null until a read follows an edit.
   /// The earlier values, to which the handler may still hold Readers.
   std::vector<std::shared_ptr<const void>> retired_;

@@ -1,0 +1,118 @@
+// Unit tests for editing a large state: how often it is copied, and what of it is stored.
+#include "runtime/core/calls/invocation.hpp"
+
+#include <gtest/gtest.h>
+
+#include <cstring>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "tests/messages/evolution_new.capnp.h"
+
+namespace understudy::test {
+namespace {
+
+class LargeState : public testing::Test {
+ protected:
+  static constexpr unsigned line_count = 1000;
+
+  LargeState() {
+    small_message_builder message;
+    auto order = message.initRoot<later::Order>();
+    order.setItem("secret");
+    for (auto line : order.initLines(line_count)) line.setText("black and strong");
+    stored = to_bytes(message);
+  }
+
+  /// Edits `stored` as a handler would. Returns true if the edited memory itself has been stored.
+  bool edit(const std::function<void(later::Order::Builder)>& change) {
+    detail::staged_state state;
+    state.load(stored);
+    auto order = state.edit().getAs<later::Order>();
+    change(order);
+    const void* edited_at = capnp::AnyStruct::Reader{order.asReader()}.getDataSection().begin();
+    stored = state.take_edited_bytes().value();
+    return edited_at == stored.data() + 2 * sizeof(capnp::word);
+  }
+  /// Returns the stored state, which is valid until the next edit or read.
+  later::Order::Reader read() { return reader_.emplace(as_words(stored)).getRoot<later::Order>(); }
+
+  std::string stored;
+
+ private:
+  std::optional<capnp::FlatArrayMessageReader> reader_;
+};
+
+TEST_F(LargeState, IsStoredWhereItWasEdited) {
+  const auto size = stored.size();
+  EXPECT_TRUE(edit([](auto order) { order.getLines()[7].setWeight(3); }));
+  EXPECT_EQ(stored.size(), size);
+
+  // Each new text leaves a hole, which the next edit closes.
+  for (unsigned i = 0; i < 20; ++i)
+    EXPECT_TRUE(edit([i](auto order) { order.getLines()[i].setText("green and mellow"); }));
+  EXPECT_LE(stored.size(), size + 64);
+  EXPECT_EQ(read().getLines()[7].getWeight(), 3U);
+  EXPECT_EQ(read().getLines()[19].getText(), "green and mellow");
+  EXPECT_EQ(read().getLines()[line_count - 1].getText(), "black and strong");
+}
+
+TEST_F(LargeState, GrowsAndShrinks) {
+  const std::string note(100'000, 'n');
+  edit([&](auto order) { order.initNotes(1).set(0, note); });
+  edit([](auto order) { order.setQuantity(2); });
+  EXPECT_EQ(read().getNotes()[0].size(), note.size());
+  EXPECT_EQ(read().getLines().size(), line_count);
+
+  edit([](auto order) {
+    (void)order.disownNotes();
+    (void)order.disownLines();
+  });
+  EXPECT_LT(stored.size(), 100U);
+  EXPECT_EQ(read().getQuantity(), 2U);
+}
+
+TEST_F(LargeState, KeepsNoErasedByte) {
+  const auto original = stored;
+  edit([](auto order) { order.setItem("tea"); });
+  EXPECT_EQ(stored.find("secret"), std::string::npos);
+
+  // An imported record may have a hole that still holds its bytes. Here the item loses its pointer,
+  // which follows the segment table, the root pointer and the root's data.
+  stored = original;
+  const auto root = capnp::AnyStruct::Reader{read()};
+  const auto item_offset = 2 * sizeof(capnp::word) + root.getDataSection().size();
+  std::memset(stored.data() + item_offset, 0, sizeof(capnp::word));
+  ASSERT_FALSE(read().hasItem());
+  edit([](auto order) { order.setQuantity(2); });
+  EXPECT_EQ(stored.find("secret"), std::string::npos);
+}
+
+TEST_F(LargeState, IsNotEditedIfAPointerLeavesIt) {
+  const auto words = static_cast<std::uint32_t>(as_words(stored).size() / 2);
+  std::memcpy(stored.data() + sizeof words, &words, sizeof words);
+  stored.resize((words + 1) * sizeof(capnp::word));
+  EXPECT_THROW(edit([](auto) {}), kj::Exception);
+}
+
+TEST_F(LargeState, KeepsWhatReadHasShown) {
+  detail::staged_state state;
+  state.load(stored);
+  const auto before = state.read().getAs<later::Order>();
+  auto order = state.edit().getAs<later::Order>();
+  order.setItem("tea");
+  const auto between = state.read().getAs<later::Order>();
+  order.setItem("coffee");
+  state.erase();
+  state.edit().getAs<later::Order>().setQuantity(2);
+  EXPECT_EQ(before.getItem(), "secret");
+  EXPECT_EQ(between.getItem(), "tea");
+  EXPECT_EQ(order.asReader().getItem(), "coffee");
+
+  const auto bytes = state.take_edited_bytes().value();
+  EXPECT_LT(bytes.size(), 100U);
+}
+
+}  // namespace
+}  // namespace understudy::test

@@ -84,6 +84,11 @@ bool is_zero_copy(std::string_view value) {
   return value.size() >= zero_copy_bytes_min && value.size() % sizeof(capnp::word) == 0;
 }
 
+/// Returns an upper bound on the words that a value or a reply takes in the first segment.
+std::size_t words_for_payload(std::string_view payload) {
+  return is_zero_copy(payload) ? zero_copy_overhead_words : words_for(payload.size());
+}
+
 /// Returns an upper bound on the encoded size in words, so that the entry fits in one segment apart
 /// from large values.
 std::size_t encoded_words(const entry_content& content) {
@@ -97,11 +102,9 @@ std::size_t encoded_words(const entry_content& content) {
   constexpr std::size_t mark_words = 5;
 
   std::size_t words = root_words;
-  for (const auto& each : content.changes) {
-    words += change_words + words_for(each.key.size());
-    if (!is_zero_copy(each.value)) words += words_for(each.value.size());
-  }
-  for (const auto& each : content.outcomes) words += outcome_words + words_for(each.reply.size());
+  for (const auto& each : content.changes)
+    words += change_words + words_for(each.key.size()) + words_for_payload(each.value);
+  for (const auto& each : content.outcomes) words += outcome_words + words_for_payload(each.reply);
   words += content.async_requests.size() * async_request_words;
   words += words_for(content.async_bodies.size());
   for (const auto& each : content.members) {
@@ -151,13 +154,22 @@ void encode_async_requests(capnp::List<message::AsyncRequest>::Builder list,
   }
 }
 
+void set_reply(message::RequestOutcome::Builder to, std::string_view reply) {
+  if (is_zero_copy(reply)) {
+    const auto orphanage = capnp::Orphanage::getForMessageContaining(to);
+    to.adoptReply(orphanage.referenceExternalData(data_of(reply)));
+  } else {
+    to.setReply(data_of(reply));
+  }
+}
+
 void encode_request_outcomes(message::LogEntry::Builder root,
                              const std::deque<request_outcome>& outcomes) {
   auto list = root.initOutcomes(static_cast<unsigned>(outcomes.size()));
   for (unsigned i = 0; i < list.size(); ++i) {
     list[i].setSession(outcomes[i].session.value);
     list[i].setSequence(outcomes[i].sequence.value);
-    list[i].setReply(data_of(outcomes[i].reply));
+    set_reply(list[i], outcomes[i].reply);
   }
 }
 

@@ -138,9 +138,12 @@ struct shared_range {
 /// the record. The result is not necessarily the longest shared range.
 shared_range find_shared_range(std::string_view request, std::string_view record);
 
-/// Values and entries of at least this size are referenced by an outgoing message instead of being
-/// copied. Smaller data is copied to keep the number of message segments low.
-constexpr std::size_t zero_copy_bytes_min = 1u << 20;
+/// Values, replies and entries of at least this size are referenced by a message instead of being
+/// copied. The log writes an entry without a copy from the same size on. Smaller data is copied to
+/// keep the number of message segments low.
+constexpr std::size_t zero_copy_bytes_min = 256u << 10;
+/// The words that the pointer to referenced data takes in addition (Cap'n Proto's landing pad).
+constexpr std::size_t zero_copy_overhead_words = 2;
 
 /// Decodes and validates an entry from the AppendRequest frame `from`. A large entry that makes up
 /// most of the frame references the frame; other entries are copied. Returns nullopt if the bytes

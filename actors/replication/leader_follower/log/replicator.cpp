@@ -106,6 +106,7 @@ encoded_append encode_append(leader_actor* self, log_index previous, std::vector
     if (!is_large(entry)) continue;
     owners.push_back(entry.bytes.owner());
     copied -= entry.bytes->size();
+    copied += zero_copy_overhead_words * sizeof(capnp::word);
   }
 
   auto request = make_frame<message::AppendRequest>(

@@ -205,9 +205,11 @@ TEST(LargeEntries, PreserveLargeValues) {
   entry_content content;
   for (const std::size_t words : {10u, 200'000u, 300'000u})
     content.changes.push_back({change_kind::put, std::to_string(words), large_record(words)});
+  content.outcomes.push_back({.session = {1}, .sequence = {2}, .reply = large_record(40'000)});
   const auto entry = encode_entry({9}, {3}, content);
-  EXPECT_LT(entry.bytes->size(), 8 * 500'010u + 1000);
+  EXPECT_LT(entry.bytes->size(), 8 * 540'010u + 1000);
   const auto read = effects_of(entry);
+  EXPECT_EQ(read.outcomes.at(0).reply, content.outcomes[0].reply);
   ASSERT_EQ(read.changes.size(), content.changes.size());
   for (std::size_t i = 0; i < read.changes.size(); ++i) {
     EXPECT_EQ(read.changes[i].key, content.changes[i].key);
@@ -217,7 +219,7 @@ TEST(LargeEntries, PreserveLargeValues) {
 
 TEST(LargeEntries, ReferenceReceivedFrameWithoutCopying) {
   entry_content content;
-  content.changes.push_back({change_kind::put, "x", large_record(200'000)});
+  content.changes.push_back({change_kind::put, "x", large_record(40'000)});
   const auto sent = encode_entry({9}, {3}, content);
   std::optional<log_entry> taken;
   {

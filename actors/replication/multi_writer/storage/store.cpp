@@ -99,6 +99,18 @@ entry_bytes slice_batch(std::string_view batch, const entry_range& range,
   return slice;
 }
 
+/// Returns the size of the keys, the values and the metadata of `source`.
+std::size_t payload_bytes_of(const crdt::entry& source) {
+  auto bytes = source.metadata.size();
+  for (const auto& each : source.changes) bytes += each.key.size() + each.value.size();
+  return bytes;
+}
+
+/// Returns the capacity for a batch of about `bytes`.
+std::size_t batch_capacity_for(std::size_t bytes) {
+  return bytes + bytes / 8;
+}
+
 }  // namespace
 
 result<std::unique_ptr<store>> store::open(const ports& node_ports, const std::string& node,
@@ -284,7 +296,8 @@ void store::write_entry() {
 
   if (!batch_) {
     batch_ = std::make_shared<std::string>();
-    batch_->reserve(batch_reserve_bytes_);
+    // A string that a large value has just filled would copy that value for the next byte.
+    batch_->reserve(std::max(batch_reserve_bytes_, batch_capacity_for(payload_bytes_of(entry_))));
     writer_.emplace(*batch_);
     batch_range_ = {origin_, entry_.id.number, 0};
   }
@@ -300,7 +313,7 @@ void store::flush_batch() {
   if (!batch_) return;
   writer_.reset();
   // The next batch is probably similar, so reserve a little more than this one has needed.
-  batch_reserve_bytes_ = std::min(batch_->size() + batch_->size() / 8, limits_.entry_batch_bytes);
+  batch_reserve_bytes_ = std::min(batch_capacity_for(batch_->size()), limits_.entry_batch_bytes);
   log_->append(std::exchange(batch_, nullptr), batch_range_);
 }
 

@@ -65,35 +65,35 @@ class recording_view final : public request_view_base {
       if (has_changed && key != serial_key) return false;
     }
     return std::ranges::all_of(ranges_, [&](const range_read& each) {
-      return current.ordered_keys(each.range, each.count_max) == each.keys;
+      // If the handler has seen the end of the range, no further key may have appeared.
+      const auto count_max = each.keys.size() + (each.has_reached_end ? 1 : 0);
+      return current.ordered_keys(each.range, count_max) == each.keys;
     });
   }
 
   record_bytes get(std::string_view key) override {
     if (mutex_ == nullptr) return base_->get(key);
 
-    // The copy serves for validate(), and stays valid while other threads use the shared view.
-    const auto [copy, is_new] = records_.try_emplace(std::string{key});
-    if (is_new) {
-      const auto lock = lock_base();
-      const auto stored = base_->get(key);
-      charge_.add(sizeof *copy + key.size() + stored->size());
-      if (stored) copy->second = *stored;
-    }
-    return copy->second ? record_bytes{*copy->second} : std::nullopt;
+    if (const auto copy = records_.find(key); copy != records_.end()) return bytes_of(copy->second);
+    const auto lock = lock_base();
+    return keep_copy(key, base_->get(key));
   }
 
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
-    if (mutex_ == nullptr) return base_->ordered_keys(range, count_max);
+  void read_range(const key_range& range, const range_visitor& visit) override {
+    if (mutex_ == nullptr) return base_->read_range(range, visit);
 
-    // Read one key more, because the hidden timer may be among them.
-    const auto lock = lock_base();
-    auto keys = base_->ordered_keys(range, count_max + 1);
-    std::erase(keys, hidden_);
-    keys.resize(std::min(keys.size(), count_max));
     charge_.add(sizeof(range_read) + range.from.size() + range.to.size());
-    for (const auto& each : keys) charge_.add(sizeof each + each.size());
-    return ranges_.emplace_back(range_read{range, count_max, std::move(keys)}).keys;
+    auto& read = ranges_.emplace_back(range_read{range});
+    bool wants_more = true;
+    const auto lock = lock_base();
+    base_->read_range(range, [&](std::string_view key, const value_loader& load_value) {
+      if (key == hidden_) return true;
+      charge_.add(sizeof(std::string) + key.size());
+      read.keys.emplace_back(key);
+      wants_more = visit(key, [&] { return keep_copy(key, load_value()); });
+      return wants_more;
+    });
+    read.has_reached_end = wants_more;
   }
 
   // A transaction calls the following functions only when it commits, if at all.
@@ -108,9 +108,23 @@ class recording_view final : public request_view_base {
  private:
   struct range_read {
     key_range range;
-    std::size_t count_max;
-    std::vector<std::string> keys;
+    std::vector<std::string> keys = {};
+    bool has_reached_end = false;
   };
+
+  static record_bytes bytes_of(const std::optional<std::string>& copy) {
+    return copy ? record_bytes{*copy} : std::nullopt;
+  }
+  /// Returns a copy of `stored`, the value of `key`. The copy serves for validate(), and stays
+  /// valid while other threads use the shared view.
+  record_bytes keep_copy(std::string_view key, const record_bytes& stored) {
+    const auto [copy, is_new] = records_.try_emplace(std::string{key});
+    if (is_new) {
+      charge_.add(sizeof *copy + key.size() + stored->size());
+      if (stored) copy->second = *stored;
+    }
+    return bytes_of(copy->second);
+  }
 
   std::unique_lock<std::mutex> lock_base() {
     const disk_wait_scope waiting;  // The owner of the lock may be reading from the disk.
@@ -120,8 +134,9 @@ class recording_view final : public request_view_base {
   record_view* base_;
   std::mutex* mutex_;   ///< Null after validate().
   std::string hidden_;  ///< The key of the timer that hide_timer() has hidden, or empty.
-  std::map<std::string, std::optional<std::string>> records_;  ///< The results of get().
-  std::vector<range_read> ranges_;                             ///< The results of ordered_keys().
+  /// The values that the handler has read.
+  std::map<std::string, std::optional<std::string>, std::less<>> records_;
+  std::vector<range_read> ranges_;  ///< The keys that read_range() has visited.
   memory_charge charge_;
 };
 

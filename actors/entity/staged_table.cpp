@@ -58,6 +58,8 @@ constexpr std::size_t page_rows_max = 10'000;
 constexpr std::uint64_t trimmed_rows_per_read = 1000;
 /// The memory that the handler holds for each row that it opens, beside the key and the value.
 constexpr std::size_t open_row_bytes = 320;
+/// The length of a table's id in the name of a row.
+constexpr std::size_t table_id_bytes = 16;
 
 void check_row_key(const std::string& table, std::string_view key) {
   if (key.empty() || key.size() > detail::entity_key_bytes_max)
@@ -103,14 +105,18 @@ std::optional<capnp::AnyPointer::Reader> staged_table::current(std::string_view 
   return changed->second->message.getRoot<capnp::AnyPointer>().asReader();
 }
 
-/// Reads a stored row. Each read counts against the handler's memory budget, which thereby also
-/// stops a handler that loops over a huge table.
 std::optional<capnp::AnyPointer::Reader> staged_table::load(std::string_view key) {
   if (!generations_.back().is_stored) return std::nullopt;
-  auto bytes = records_.get(section::row, sortable_hex(id()).append(key));
-  charge_.add(open_row_bytes + key.size() + (bytes ? bytes->size() : 0));
-  if (!bytes) return std::nullopt;
-  return *loaded_.emplace_back(std::move(bytes));
+  return open_row(key, records_.get(section::row, sortable_hex(id()).append(key)));
+}
+
+/// Parses a stored row. Each read counts against the handler's memory budget, which thereby also
+/// stops a handler that loops over a huge table.
+std::optional<capnp::AnyPointer::Reader> staged_table::open_row(std::string_view key,
+                                                                record_bytes stored) {
+  charge_.add(open_row_bytes + key.size() + (stored ? stored->size() : 0));
+  if (!stored) return std::nullopt;
+  return *loaded_.emplace_back(std::move(stored));
 }
 
 /// Returns the start of each cursor of this table: the last 8 hex digits of a hash of its identity.
@@ -150,7 +156,7 @@ detail::raw_page staged_table::read_from(std::string_view cursor, bool is_revers
         is_gap_unnoticed = &trimmed_pages_.emplace_back(true);
     }
   }
-  auto page = read(std::move(keys), limit, page_bytes_max_);
+  auto page = read(keys, limit, page_bytes_max_);
 
   // Without rows, the reader keeps its position. One who starts at an empty table gets the tag.
   if (page.rows.empty())
@@ -175,7 +181,8 @@ detail::raw_page staged_table::read_between(std::string_view from, std::string_v
   return read({std::string{from}, std::string{to}}, limit, SIZE_MAX);
 }
 
-detail::raw_page staged_table::read(key_range keys, std::size_t limit, std::size_t bytes_max) {
+detail::raw_page staged_table::read(const key_range& keys, std::size_t limit,
+                                    std::size_t bytes_max) {
   if (limit == 0 || limit > page_rows_max)
     throw rejected{fmt::format("a range read of {} needs a limit of 1 to {} rows, but has {}",
                                name_, page_rows_max, limit)};
@@ -185,34 +192,49 @@ detail::raw_page staged_table::read(key_range keys, std::size_t limit, std::size
   detail::raw_page page;
   std::size_t bytes = 0;
   bytes_max = std::min(bytes_max, records_.environment().limits().handler_bytes / 4);
-  for (auto& key : first_keys(keys, limit + 1)) {
+  visit_rows(keys, [&](std::string_view key, const value_loader& load_value) {
     page.has_more = page.rows.size() == limit || bytes >= bytes_max;
-    if (page.has_more) break;
-    const auto row = find(key).value();
+    if (page.has_more) return false;
+    const bool is_written = generations_.back().changes.contains(key);
+    const auto row = (is_written ? find(key) : open_row(key, load_value())).value();
     bytes += key.size() + row.targetSize().wordCount * sizeof(capnp::word);
-    page.rows.emplace_back(std::move(key), row);
-  }
+    page.rows.emplace_back(key, row);
+    return true;
+  });
   if (page.has_more && page.rows.size() < limit)
     page.is_end_unnoticed = &cut_pages_.emplace_back(true);
   if (!page.rows.empty()) page.cursor = cursor_at(page.rows.back().first);
   return page;
 }
 
-/// Returns the first `count` keys of the range, as the handler sees them with its own changes.
-std::vector<std::string> staged_table::first_keys(const key_range& keys, std::size_t count) {
+/// Visits the rows of the range, as the handler sees them with its own changes. A row that the
+/// handler has written has no bytes yet, so its loader returns none.
+void staged_table::visit_rows(const key_range& keys, const range_visitor& visit) {
   const auto& current = generations_.back();
-  const auto prefix = sortable_hex(current.id);
-  return keys_through_overlay(
-      current.changes, keys, count, [&](const key_range& rest, std::size_t chunk) {
-        if (!current.is_stored) return std::vector<std::string>{};
-        auto names = records_.names(section::row,
-                                    {prefix + rest.from, prefix + rest.to, rest.is_reverse}, chunk);
-        for (auto& name : names) {
-          charge_.add(name.size());
-          name.erase(0, prefix.size());
-        }
-        return names;
-      });
+  const auto load_written = [](std::string_view) { return record_bytes{std::nullopt}; };
+  read_through_overlay(current.changes, keys, visit, load_written, [&](const range_visitor& below) {
+    if (!current.is_stored) return;
+    const auto partition = records_.records().partition().index;
+    const auto prefix = hidden_key{partition, section::row, sortable_hex(current.id)}.stored();
+    const auto visit_stored = [&](std::string_view stored_key, const value_loader& load_value) {
+      // Skipping a row that the handler has erased takes time too, so each key is charged.
+      const auto key = stored_key.substr(prefix.size());
+      charge_.add(table_id_bytes + key.size());
+      return below(key, load_value);
+    };
+    records_.records().read_range({prefix + keys.from, prefix + keys.to, keys.is_reverse},
+                                  visit_stored);
+  });
+}
+
+/// Returns the first `count` keys that visit_rows() visits. `count` must be at least 1.
+std::vector<std::string> staged_table::first_keys(const key_range& keys, std::size_t count) {
+  std::vector<std::string> found;
+  visit_rows(keys, [&](std::string_view key, const value_loader&) {
+    found.emplace_back(key);
+    return found.size() < count;
+  });
+  return found;
 }
 
 void staged_table::assign_id() {

@@ -84,7 +84,9 @@ class staged_table final : public detail::table_access {
   /// Like find(), but the result follows later changes.
   std::optional<capnp::AnyPointer::Reader> current(std::string_view key);
   std::optional<capnp::AnyPointer::Reader> load(std::string_view key);
-  detail::raw_page read(key_range keys, std::size_t limit, std::size_t bytes_max);
+  std::optional<capnp::AnyPointer::Reader> open_row(std::string_view key, record_bytes stored);
+  detail::raw_page read(const key_range& keys, std::size_t limit, std::size_t bytes_max);
+  void visit_rows(const key_range& keys, const range_visitor& visit);
   std::vector<std::string> first_keys(const key_range& keys, std::size_t count);
   std::string cursor_tag() const;
   bool has_gap_after(const std::string& position);

@@ -67,8 +67,11 @@ class observed_records final : public record_view {
     for (const auto& [key, value] : records_) visit(key, value);
     return 0;
   }
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
-    return first_keys_of(records_, range, count_max, [](auto& each) { return &each.first; });
+  void read_range(const key_range& range, const range_visitor& visit) override {
+    for (range_cursor each{records_, range}; !each.is_done(); each.advance()) {
+      const auto& key = each.current().first;
+      if (!visit(key, [&] { return get(key); })) return;
+    }
   }
   std::int64_t now_ms() const override { return time_ms; }
   bool is_from_program() const override { return is_call_of_program; }

@@ -89,9 +89,7 @@ class guarded_view final : public record_view {
     check_declared(key);
     auto found = base_.get(key);
     if (!found) check_own_partition(key);
-    budget_.charge_read(found.is_copy() ? found->size() : 0);
-    // The reply may refer to a large record instead of copying it (serialize_with_tail()).
-    if (found.can_share()) large_record_ = found.share();
+    note_read(found);
     return found;
   }
   std::vector<record_bytes> siblings(std::string_view key) override {
@@ -114,8 +112,14 @@ class guarded_view final : public record_view {
     return base_.scan(cursor, budget, f);
   }
   std::int64_t now_ms() const override { return base_.now_ms(); }
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
-    return base_.ordered_keys(range, count_max);
+  void read_range(const key_range& range, const range_visitor& visit) override {
+    base_.read_range(range, [&](std::string_view key, const value_loader& load_value) {
+      return visit(key, [&] {
+        auto found = load_value();
+        note_read(found);
+        return found;
+      });
+    });
   }
   void read_only() override { base_.read_only(); }
   void use_reserve() override { base_.use_reserve(); }
@@ -134,6 +138,11 @@ class guarded_view final : public record_view {
   }
 
  private:
+  void note_read(const record_bytes& found) {
+    budget_.charge_read(found.is_copy() ? found->size() : 0);
+    // The reply may refer to a large record instead of copying it (serialize_with_tail()).
+    if (found.can_share()) large_record_ = found.share();
+  }
   void check_declared(std::string_view stored_key) {
     if (!declared_) return;
     const auto key = target_.kinds().parse_key(stored_key).key;

@@ -91,15 +91,16 @@ class request_changes {
   /// Reads a range of ordered keys through these changes. `stored` has the records before the
   /// changes.
   template <class Stored>
-  std::vector<std::string> ordered_keys(const Stored& stored, const key_range& range,
-                                        std::size_t count_max) const {
+  void read_range(const Stored& stored, const key_range& range, const range_visitor& visit) const {
     for (; ordered_through_ < changes_.size(); ++ordered_through_)
       if (const auto& each = changes_[ordered_through_]; is_ordered_key(each.key))
         ordered_[each.key] = each.kind == change_kind::put;
-    return keys_through_overlay(
-        ordered_, range, count_max, [&](const key_range& rest, std::size_t count) {
-          return cleared_ ? std::vector<std::string>{} : stored.ordered_keys(rest, count);
-        });
+    const auto load_changed = [this](std::string_view key) {
+      return record_bytes{std::string_view{find(key)->value}};
+    };
+    read_through_overlay(ordered_, range, visit, load_changed, [&](const range_visitor& below) {
+      if (!cleared_) stored.read_range(range, below);
+    });
   }
 
   /// Returns all changes in the order in which the request made them.

@@ -88,6 +88,7 @@ class row_page {
         has_gap_(page.has_gap),
         is_end_unnoticed_(page.is_end_unnoticed),
         is_gap_unnoticed_(page.is_gap_unnoticed) {
+    rows_.reserve(page.rows.size());
     for (auto& [key, value] : page.rows)
       rows_.push_back({std::move(key), value.template getAs<Row>()});
   }

@@ -5,6 +5,9 @@
 /// `ordered_key_prefix` is in its slot like any other record, and its key is also in an ordered
 /// index. The index is derived from the records, so logs, snapshots and backups do not contain it.
 
+#include "runtime/core/records/record_bytes.hpp"
+
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -25,6 +28,14 @@ struct key_range {
   std::string to;           ///< The exclusive upper bound. The range is empty if `to` <= `from`.
   bool is_reverse = false;  ///< True to read in descending order, from the end of the range.
 };
+
+/// @internal Returns the value of the record that is being visited, with the lifetime of a result
+///   of `get()`. The value is loaded on demand, because on disk it costs a lookup of its own.
+using value_loader = std::function<record_bytes()>;
+
+/// @internal Visits one record of a range, and returns true to continue with the next. The
+///   arguments are valid only during the call, which must not use the records in any other way.
+using range_visitor = std::function<bool(std::string_view key, const value_loader& load_value)>;
 
 /// @internal Returns the ascending range of the ordered keys that start with `prefix`.
 inline key_range range_of_prefix(std::string prefix) {

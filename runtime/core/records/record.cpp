@@ -319,6 +319,16 @@ std::vector<record_bytes> record_view::siblings(std::string_view key) {
   return result;
 }
 
+std::vector<std::string> record_view::ordered_keys(const key_range& range, std::size_t count_max) {
+  std::vector<std::string> keys;
+  if (count_max == 0) return keys;
+  read_range(range, [&](std::string_view key, const value_loader&) {
+    keys.emplace_back(key);
+    return keys.size() < count_max;
+  });
+  return keys;
+}
+
 void require_write_access() {
   if (auto* budget = request_budget::current()) budget->require_writable();
 }

@@ -70,15 +70,15 @@ class record_view {
   /// @returns the cursor for the next call, or 0 if the scan is complete.
   virtual std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
                              const record_callback& f) = 0;
-  /// @internal Returns the first `count_max` ordered keys (see key_range.hpp) that exist in
-  ///   `range`, in the range's direction. Returns fewer keys only if the range has no more. Sees
-  ///   the same changes as get(). A view that has no records, or hides ordered keys, returns
-  ///   nothing.
-  virtual std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) {
+  /// @internal Visits the records with ordered keys (see key_range.hpp) in `range`, in the range's
+  ///   direction, until `visit` returns false. Sees the same changes as get(). A view that has no
+  ///   records, or hides ordered keys, visits nothing.
+  virtual void read_range(const key_range& range, const range_visitor& visit) {
     (void)range;
-    (void)count_max;
-    return {};
+    (void)visit;
   }
+  /// @internal Returns the first `count_max` keys that read_range() visits.
+  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max);
   /// Returns the time of the request in milliseconds since the Unix epoch. The value is constant
   /// during a request. A replicated service uses a clock that its replicas share (the group clock),
   /// which never goes backwards, even across a leader change.

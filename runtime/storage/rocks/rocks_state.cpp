@@ -277,10 +277,8 @@ std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
 
 /// Reads the ordered index. The iterator is bounded on both sides, so that it does not step over
 /// the tombstones outside the range.
-std::vector<std::string> rocks_state::ordered_keys(const key_range& range,
-                                                   std::size_t count_max) const {
-  std::vector<std::string> keys;
-  if (range.to <= range.from || count_max == 0) return keys;
+void rocks_state::read_range(const key_range& range, const range_visitor& visit) const {
+  if (range.to <= range.from) return;
   const disk_wait_scope reading;
   std::string from;
   std::string to;
@@ -297,15 +295,14 @@ std::vector<std::string> rocks_state::ordered_keys(const key_range& range,
   else
     it->SeekToFirst();
   while (it->Valid()) {
-    keys.emplace_back(it->key().ToStringView().substr(slot_bytes));
-    if (keys.size() == count_max) break;
+    const auto key = it->key().ToStringView().substr(slot_bytes);
+    if (!visit(key, [&] { return get(key); })) return;
     if (range.is_reverse)
       it->Prev();
     else
       it->Next();
   }
   throw_if_failed(it->status());
-  return keys;
 }
 
 // -- Flushing

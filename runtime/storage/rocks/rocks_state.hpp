@@ -41,8 +41,7 @@ class rocks_state final : public state, public persistent_state {
   std::uint64_t bytes() const override { return bytes_; }
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) const override;
-  std::vector<std::string> ordered_keys(const key_range& range,
-                                        std::size_t count_max) const override;
+  void read_range(const key_range& range, const range_visitor& visit) const override;
   persistent_state* persistence() override { return this; }
 
   // -- persistent_state

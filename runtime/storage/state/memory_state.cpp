@@ -24,6 +24,8 @@ namespace {
 
 constexpr std::size_t length_max = std::numeric_limits<std::uint32_t>::max();
 
+using ordered_key_set = std::set<std::string, std::less<>>;
+
 std::uint32_t slot_of_hash(std::uint64_t hash) {
   return static_cast<std::uint32_t>(hash % state::slot_count);
 }
@@ -104,7 +106,7 @@ class slot_tables {
   }
 
   /// The index of the ordered keys. It is kept here so that clear() frees it with the records.
-  std::set<std::string, std::less<>> ordered_keys;
+  ordered_key_set ordered_keys;
 
  private:
   static constexpr std::uint32_t group_slots = 32;
@@ -183,9 +185,19 @@ class memory_state final : public state {
     }
     return 0;
   }
-  std::vector<std::string> ordered_keys(const key_range& range,
-                                        std::size_t count_max) const override {
-    return first_keys_of(tables_->ordered_keys, range, count_max, [](auto& key) { return &key; });
+  void read_range(const key_range& range, const range_visitor& visit) const override {
+    range_cursor keys{tables_->ordered_keys, range};
+
+    // Neighbouring keys lie in distant slots, so loading one record prefetches the next ones.
+    std::size_t prefetched = 0;
+    const value_loader load_value = [&] {
+      if (prefetched == 0) prefetched = prefetch_next(keys);
+      return get(keys.current());
+    };
+    while (!keys.is_done() && visit(keys.current(), load_value)) {
+      keys.advance();
+      if (prefetched > 0) --prefetched;
+    }
   }
   std::shared_ptr<const void> release_cleared() override { return std::move(cleared_); }
 
@@ -218,6 +230,18 @@ class memory_state final : public state {
       if (const auto index = i - 3 * prefetch_distance; index < count) prefetch_body(hashes[index]);
       if (const auto index = i - 4 * prefetch_distance; index < count) visit(index);
     }
+  }
+  /// Prefetches as many records from `keys` on as for_each_prefetched() has in flight, and returns
+  /// their number.
+  std::size_t prefetch_next(range_cursor<ordered_key_set> keys) const {
+    std::array<std::uint64_t, 4 * prefetch_distance> hashes{};
+    std::size_t count = 0;
+    for (; count < hashes.size() && !keys.is_done(); keys.advance()) {
+      hashes[count] = key_hash(keys.current());
+      ++count;
+    }
+    prefetch({hashes.data(), count});
+    return count;
   }
   void prefetch_buckets(std::uint64_t hash) const {
     if (const auto* table = tables_->find(slot_of_hash(hash))) table->prefetch_buckets(hash);

@@ -4,59 +4,73 @@
 
 #include "runtime/core/records/key_range.hpp"
 
-#include <algorithm>
 #include <iterator>
-#include <vector>
 
 namespace understudy {
 
-/// Returns the first `count_max` keys of `range` in the sorted container `all`, for whose elements
-/// `key_of` returns a pointer to the key, or null to skip the element.
-template <class Sorted, class KeyOf>
-std::vector<std::string> first_keys_of(const Sorted& all, const key_range& range,
-                                       std::size_t count_max, KeyOf key_of) {
-  std::vector<std::string> keys;
-  if (range.to <= range.from) return keys;
-  auto first = all.lower_bound(range.from);
-  auto last = all.lower_bound(range.to);
-  while (first != last && keys.size() < count_max) {
-    const auto& next = range.is_reverse ? *std::prev(last) : *first;
-    if (const auto* key = key_of(next)) keys.push_back(*key);
-    if (range.is_reverse)
-      --last;
-    else
-      ++first;
-  }
-  return keys;
-}
+/// Walks a key_range in a std::map or a std::set, in the direction of the range.
+template <class Sorted>
+class range_cursor {
+ public:
+  range_cursor(const Sorted& all, const key_range& range)
+      : first_(all.lower_bound(range.from)),
+        last_(range.to <= range.from ? first_ : all.lower_bound(range.to)),
+        is_reverse_(range.is_reverse) {}
 
-/// Returns the first `count_max` keys of `range` that exist after `changes`.
+  bool is_done() const { return first_ == last_; }
+  /// Returns the current element. Requires that the cursor is not done.
+  const auto& current() const { return is_reverse_ ? *std::prev(last_) : *first_; }
+  void advance() {
+    if (is_reverse_)
+      --last_;
+    else
+      ++first_;
+  }
+
+ private:
+  typename Sorted::const_iterator first_;
+  typename Sorted::const_iterator last_;
+  bool is_reverse_;
+};
+
+/// Visits the records of `range` that exist after `changes`, by merging the two sorted sequences.
 /// @param changes a std::map by key, whose values convert to true for a put and to false for an
 ///   erase.
-/// @param read_below a function `read_below(key_range, count)` that reads the keys below the layer.
-template <class Changes, class ReadBelow>
-std::vector<std::string> keys_through_overlay(const Changes& changes, key_range range,
-                                              std::size_t count_max, ReadBelow read_below) {
-  if (changes.empty() || count_max == 0) return read_below(range, count_max);
-  auto keys = first_keys_of(changes, range, count_max,
-                            [](const auto& each) { return each.second ? &each.first : nullptr; });
-  const auto changed_count = keys.size();
-  // The layer may hide any number of the keys below, so the chunks grow.
-  for (auto chunk = count_max; keys.size() - changed_count < count_max; chunk *= 2) {
-    const auto below = read_below(range, chunk);
-    std::ranges::copy_if(below, std::back_inserter(keys),
-                         [&](const std::string& key) { return !changes.contains(key); });
-    if (below.size() < chunk) break;
-    if (range.is_reverse)
-      range.to = below.back();
-    else
-      range.from = below.back() + '\0';
+/// @param load_changed a function that returns the record_bytes of a key that the layer has put.
+/// @param read_below a function that passes the records of `range` below the layer to a
+///   range_visitor.
+template <class Changes, class LoadChanged, class ReadBelow>
+void read_through_overlay(const Changes& changes, const key_range& range,
+                          const range_visitor& visit, LoadChanged load_changed,
+                          ReadBelow read_below) {
+  range_cursor changed{changes, range};
+  if (changed.is_done()) {
+    read_below(visit);
+    return;
   }
-  std::inplace_merge(keys.begin(), keys.begin() + static_cast<std::ptrdiff_t>(changed_count),
-                     keys.end(),
-                     [&](auto& x, auto& y) { return range.is_reverse ? y < x : x < y; });
-  keys.resize(std::min(keys.size(), count_max));
-  return keys;
+
+  bool wants_more = true;
+  const auto visit_next_change = [&] {
+    const auto& change = changed.current();
+    changed.advance();
+    if (change.second) wants_more = visit(change.first, [&] { return load_changed(change.first); });
+  };
+  const auto has_change_through = [&](std::string_view key) {
+    if (changed.is_done()) return false;
+    return range.is_reverse ? changed.current().first >= key : changed.current().first <= key;
+  };
+
+  // Before each key below come the changes up to that key, of which the last may hide it.
+  read_below([&](std::string_view key, const value_loader& load_value) {
+    bool is_hidden = false;
+    while (wants_more && has_change_through(key)) {
+      is_hidden = changed.current().first == key;
+      visit_next_change();
+    }
+    if (wants_more && !is_hidden) wants_more = visit(key, load_value);
+    return wants_more;
+  });
+  while (wants_more && !changed.is_done()) visit_next_change();
 }
 
 }  // namespace understudy

@@ -93,9 +93,9 @@ class state {
   /// 8-byte aligned. `visit` must not modify the state.
   virtual std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                              const record_callback& visit) const = 0;
-  /// Returns the first `count_max` ordered keys of `range`, in the direction of the range.
-  virtual std::vector<std::string> ordered_keys(const key_range& range,
-                                                std::size_t count_max) const = 0;
+  /// Visits the records with ordered keys in `range`, in the direction of the range, until `visit`
+  /// returns false. `visit` must not modify the state.
+  virtual void read_range(const key_range& range, const range_visitor& visit) const = 0;
   /// Returns ownership of the records that a `cleared` change (erase all) removed, if freeing the
   /// records may be slow. The caller should destroy the records on a background thread. Returns
   /// null if there are no such records. Records that the caller never collects are freed by a later

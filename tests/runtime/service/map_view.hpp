@@ -33,8 +33,11 @@ class map_view final : public record_view {
     for (const auto& [key, value] : records) f(key, value);
     return 0;
   }
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
-    return first_keys_of(records, range, count_max, [](auto& each) { return &each.first; });
+  void read_range(const key_range& range, const range_visitor& visit) override {
+    for (range_cursor each{records, range}; !each.is_done(); each.advance()) {
+      const auto& key = each.current().first;
+      if (!visit(key, [&] { return get(key); })) return;
+    }
   }
   std::int64_t now_ms() const override { return time_ms; }
   partition_id partition() const override { return shown_partition; }

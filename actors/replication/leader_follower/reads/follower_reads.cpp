@@ -43,8 +43,8 @@ class read_view final : public request_view_base {
                      const record_callback& visit) override {
     return base_.scan(from, budget, visit);
   }
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
-    return base_.ordered_keys(range, count_max);
+  void read_range(const key_range& range, const range_visitor& visit) override {
+    base_.read_range(range, visit);
   }
 
  private:

@@ -99,13 +99,12 @@ std::uint32_t uncommitted_state::scan(std::uint32_t from, scan_budget& budget,
   return next;
 }
 
-std::vector<std::string> uncommitted_state::ordered_keys(const key_range& range,
-                                                         std::size_t count_max) const {
-  return keys_through_overlay(
-      ordered_writes_, range, count_max, [this](const key_range& rest, std::size_t count) {
-        return cleared_index_.is_none() ? store_.state->ordered_keys(rest, count)
-                                        : std::vector<std::string>{};
-      });
+void uncommitted_state::read_range(const key_range& range, const range_visitor& visit) const {
+  const auto load_changed = [this](std::string_view key) { return get(key); };
+  read_through_overlay(ordered_writes_, range, visit, load_changed,
+                       [&](const range_visitor& below) {
+                         if (cleared_index_.is_none()) store_.state->read_range(range, below);
+                       });
 }
 
 bool uncommitted_state::has_session(session_id session) const {
@@ -310,9 +309,9 @@ bool request_view::empty() {
   return changes_.empty() ? base_.empty() : size() == 0;
 }
 
-std::vector<std::string> request_view::ordered_keys(const key_range& range, std::size_t count_max) {
+void request_view::read_range(const key_range& range, const range_visitor& visit) {
   read_all_ = true;  // The absence of a key may depend on any uncommitted entry.
-  return changes_.ordered_keys(base_, range, count_max);
+  changes_.read_range(base_, range, visit);
 }
 
 std::uint32_t request_view::scan(std::uint32_t from, scan_budget& budget,

@@ -48,7 +48,7 @@ class uncommitted_state {
   std::uint64_t size() const;
   bool empty() const;
   std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& visit) const;
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) const;
+  void read_range(const key_range& range, const range_visitor& visit) const;
 
   // -- Client sessions, including uncommitted updates.
   bool has_session(session_id session) const;
@@ -154,7 +154,7 @@ class request_view final : public request_view_base {
   bool empty() override;
   std::uint32_t scan(std::uint32_t from, scan_budget& budget,
                      const record_callback& visit) override;
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override;
+  void read_range(const key_range& range, const range_visitor& visit) override;
   std::uint64_t revision(std::string_view key) override;
 
   std::vector<change> take_changes() { return changes_.release(); }

@@ -119,8 +119,8 @@ class record_store {
   usage_figures usage() const {
     return {siblings_.bytes(), siblings_.new_writer_count(), reset_log_.size()};
   }
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) const {
-    return siblings_.ordered_keys(range, count_max);
+  void read_range(const key_range& range, const range_visitor& visit) const {
+    siblings_.read_range(range, visit);
   }
   /// Scans like state::scan(), and calls visit(key, get(key)) for each record.
   template <class F>

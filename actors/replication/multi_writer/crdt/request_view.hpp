@@ -45,8 +45,11 @@ class request_view : public request_view_base {
   /// is_awaiting_increments() and is_awaiting_renewals() of single_value_record.
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) override;
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
-    return write_set_.ordered_keys(records_, range, count_max);
+  void read_range(const key_range& range, const range_visitor& visit) override {
+    // The stored bytes are encoded versions, which only get() resolves to a value.
+    write_set_.read_range(records_, range, [&](std::string_view key, const value_loader&) {
+      return visit(key, [&] { return get(key); });
+    });
   }
   /// Returns a revision that changes when the record changes. For an existing record, all replicas
   /// that return the same version return the same revision. Returns 0 if this request has changed

@@ -93,8 +93,8 @@ class sibling_store {
       visit(key, decode_summary(bytes));
     });
   }
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) const {
-    return state_->ordered_keys(range, count_max);
+  void read_range(const key_range& range, const range_visitor& visit) const {
+    state_->read_range(range, visit);
   }
   std::shared_ptr<const void> release_cleared() { return state_->release_cleared(); }
 

@@ -38,9 +38,9 @@ class tracking_view final : public crdt::request_view {
     track_full_scan();
     return request_view::scan(from, budget, visit);
   }
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
+  void read_range(const key_range& range, const range_visitor& visit) override {
     track_full_scan();
-    return request_view::ordered_keys(range, count_max);
+    request_view::read_range(range, visit);
   }
 
   /// See request_view::reset().

@@ -56,8 +56,8 @@ class change_detecting_view final : public record_view {
     return inner_.scan(from, budget, f);
   }
   std::int64_t now_ms() const override { return inner_.now_ms(); }
-  std::vector<std::string> ordered_keys(const key_range& range, std::size_t count_max) override {
-    return inner_.ordered_keys(range, count_max);
+  void read_range(const key_range& range, const range_visitor& visit) override {
+    inner_.read_range(range, visit);
   }
   void read_only() override { inner_.read_only(); }
   std::uint64_t revision(std::string_view key) override { return inner_.revision(key); }

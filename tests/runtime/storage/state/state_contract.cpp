@@ -236,31 +236,43 @@ TEST_P(State, ScansOneLargeSlotInBoundedChunks) {
   EXPECT_EQ(seen, model);
 }
 
-TEST_P(State, ReadsOrderedKeysLikeASetAlsoThroughAWriteSet) {
+TEST_P(State, ReadsRangesLikeAMapAlsoThroughAWriteSet) {
+  using record_list = std::vector<std::pair<std::string, std::string>>;
   std::mt19937 random{1};
   const auto any_key = [&] {
     return std::string{ordered_key_prefix} + static_cast<char>(random());
   };
-  std::set<std::string> model;
+  std::map<std::string, std::string> model;
   put("unordered", "");
-  for (int round = 0; round < 200; ++round) {
+  for (int round = 0; round < 600; ++round) {
+    // Full and nearly empty phases alternate, so that reads meet long runs of erased keys.
+    const unsigned puts_in_16 = round / 50 % 2 == 0 ? 8 : 1;
     request_changes changes;
-    if (round == 150) changes.clear(), model.clear();
+    if (round == 450) changes.clear(), model.clear();
     for (auto count = random() % 40; count-- > 0;)
-      if (const auto key = any_key(); random() % 2 == 0)
-        changes.put(key, "v"), model.insert(key);
+      if (const auto key = any_key(); random() % 16 < puts_in_16)
+        changes.put(key, model[key] = std::to_string(random()));
       else
         changes.erase(key), model.erase(key);
+
     const key_range range{any_key(), any_key(), round % 2 == 0};
-    std::vector<std::string> expected;
-    std::ranges::copy_if(model, std::back_inserter(expected),
-                         [&](auto& key) { return range.from <= key && key < range.to; });
+    record_list expected;
+    for (const auto& [key, value] : model)
+      if (range.from <= key && key < range.to) expected.emplace_back(key, value);
     if (range.is_reverse) std::ranges::reverse(expected);
-    const std::size_t count = 1 + random() % 20;
+    const std::size_t count = 1 + random() % 40;
     expected.resize(std::min(expected.size(), count));
-    ASSERT_EQ(changes.ordered_keys(*state, range, count), expected);
+
+    record_list found;
+    const auto collect = [&](std::string_view key, const value_loader& load_value) {
+      found.emplace_back(key, *load_value());
+      return found.size() < count;
+    };
+    changes.read_range(*state, range, collect);
+    ASSERT_EQ(std::exchange(found, {}), expected);
     for (const auto& each : changes.all()) change({each.kind, each.key, each.value});
-    ASSERT_EQ(state->ordered_keys(range, count), expected);
+    state->read_range(range, collect);
+    ASSERT_EQ(found, expected);
   }
   EXPECT_EQ(scan().size(), model.size());
 }

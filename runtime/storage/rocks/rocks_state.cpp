@@ -50,6 +50,11 @@ constexpr std::uint64_t skipped_keys_threshold = 400;
 /// Maximum number of slots that one seek covers.
 constexpr std::uint32_t slots_per_seek_max = 256;
 
+/// Skipping an empty range costs a new iterator and a seek, or as much as passing this many keys.
+constexpr std::uint64_t empty_range_weight_min = 2 * seek_steps / steps_per_key;
+/// The caches of a state may each take this fraction of the size of its memtable.
+constexpr std::size_t memtable_bytes_per_cache_byte = 8;
+
 /// Returns the cumulative number of internal keys that this thread's RocksDB iterators have stepped
 /// over, including visited, overwritten and deleted keys.
 std::uint64_t skipped_key_count() {
@@ -98,7 +103,10 @@ rocksdb::WriteOptions no_wal_options() {
 }  // namespace
 
 rocks_state::rocks_state(std::shared_ptr<database> db, store_name name, std::size_t memtable_bytes)
-    : db_(std::move(db)), name_(std::move(name)), memtable_bytes_(memtable_bytes) {}
+    : db_(std::move(db)),
+      name_(std::move(name)),
+      memtable_bytes_(memtable_bytes),
+      empty_ranges_(empty_range_weight_min, memtable_bytes / memtable_bytes_per_cache_byte) {}
 
 rocks_state::~rocks_state() {
   db_->close();
@@ -202,6 +210,7 @@ void rocks_state::add_to_batch(const state_change& change) {
 
   // The ordered index changes only when a record appears or disappears.
   if (is_put != before.has_value() && is_ordered_key(change.key)) {
+    if (is_put) empty_ranges_.on_insert(change.key);
     encode_key(key_buffer_, index_slot, change.key);
     throw_if_failed(is_put ? batch_.Put(key_buffer_, rocksdb::Slice{})
                            : batch_.Delete(key_buffer_));
@@ -275,34 +284,63 @@ std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
   return 0;
 }
 
-/// Reads the ordered index. The iterator is bounded on both sides, so that it does not step over
-/// the tombstones outside the range.
 void rocks_state::read_range(const key_range& range, const range_visitor& visit) const {
-  if (range.to <= range.from) return;
   const disk_wait_scope reading;
+  for (auto rest = range; rest.from < rest.to;) {
+    const auto part = empty_ranges_.first_unknown_part(rest);
+    if (part.to <= part.from || !read_index(part, visit)) return;
+    if (rest.is_reverse)
+      rest.to = part.from;
+    else
+      rest.from = part.to;
+  }
+}
+
+/// Visits `part` of the ordered index, and tells `empty_ranges_` about the space between its keys.
+/// Returns false if `visit` has ended the read.
+bool rocks_state::read_index(key_range part, const range_visitor& visit) const {
+  // The iterator is bounded on both sides, so that it does not step over the tombstones outside.
   std::string from;
   std::string to;
-  encode_key(from, index_slot, range.from);
-  encode_key(to, index_slot, range.to);
+  encode_key(from, index_slot, part.from);
+  encode_key(to, index_slot, part.to);
   const rocksdb::Slice lower{from};
   const rocksdb::Slice upper{to};
   rocksdb::ReadOptions options;
   options.iterate_lower_bound = &lower;
   options.iterate_upper_bound = &upper;
   const std::unique_ptr<rocksdb::Iterator> it{db_->db().NewIterator(options)};
-  if (range.is_reverse)
+
+  auto before = skipped_key_count();
+  if (part.is_reverse)
     it->SeekToLast();
   else
     it->SeekToFirst();
+
+  // `part` shrinks to what has not been visited. Appending a zero byte gives the next possible key.
+  std::string after_key;
   while (it->Valid()) {
     const auto key = it->key().ToStringView().substr(slot_bytes);
-    if (!visit(key, [&] { return get(key); })) return;
-    if (range.is_reverse)
+    const auto skipped = skipped_key_count() - before;
+    after_key.assign(key).push_back('\0');
+    if (part.is_reverse) {
+      empty_ranges_.add(after_key, part.to, skipped);
+      part.to = key;
+    } else {
+      empty_ranges_.add(part.from, key, skipped);
+      part.from = after_key;
+    }
+    if (!visit(key, [&] { return get(key); })) return false;
+
+    before = skipped_key_count();
+    if (part.is_reverse)
       it->Prev();
     else
       it->Next();
   }
   throw_if_failed(it->status());
+  empty_ranges_.add(part.from, part.to, skipped_key_count() - before);
+  return true;
 }
 
 // -- Flushing

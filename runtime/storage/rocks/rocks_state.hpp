@@ -8,6 +8,7 @@
 /// the block cache reads from disk on the caller's thread.
 
 #include "runtime/storage/rocks/database.hpp"
+#include "runtime/storage/rocks/empty_ranges.hpp"
 #include "runtime/storage/state/keyed_hash.hpp"
 #include "runtime/storage/state/state.hpp"
 
@@ -60,6 +61,7 @@ class rocks_state final : public state, public persistent_state {
   void add_to_batch(const state_change& change);
   std::optional<std::size_t> stored_bytes(std::string_view key) const;
   void clear();
+  bool read_index(key_range part, const range_visitor& visit) const;
   std::string encode_metadata() const;
   /// Advances durable_, the last log index on disk, past the memtable flushes that RocksDB has
   /// completed. Returns true if flushes are still in progress.
@@ -78,6 +80,7 @@ class rocks_state final : public state, public persistent_state {
   std::deque<pending_flush> pending_flushes_;
   bool flush_requested_ = false;
   std::size_t unflushed_bytes_ = 0;
+  mutable empty_ranges empty_ranges_;  ///< Mutable because reads fill this cache.
 
   // -- scratch state for the entry that is being applied
   rocksdb::WriteBatch batch_;

@@ -3,6 +3,7 @@
 // process.
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/storage/rocks/database.hpp"
+#include "runtime/storage/rocks/empty_ranges.hpp"
 #include "runtime/storage/rocks/rocks_engine.hpp"
 #include "tests/runtime/storage/state/state_contract.hpp"
 #include "tests/support/small_disk.hpp"
@@ -189,6 +190,77 @@ TEST_F(RocksScan, SkipsABoundedNumberOfClearedKeysPerCall) {
   EXPECT_EQ(scan_all(), 0);
   change(change_kind::put, 0, 10);
   EXPECT_EQ(scan_all(), 10);
+}
+
+// A queue is read at the end at which its rows were erased, where all their tombstones lie.
+class RocksQueue : public RocksScan {
+ protected:
+  static std::string key_of(const std::string& queue, int position) {
+    return std::string{ordered_key_prefix} + queue + '/' + std::to_string(500'000 + position);
+  }
+  void apply(change_kind kind, const std::string& key) {
+    const state_change one{kind, key, "v"};
+    state->apply({&one, 1}, {state->applied().index.next(), {1}});
+  }
+  /// Erases and returns the first key of `queue`, or the last. Returns "" if there is none.
+  std::string pop(const std::string& queue, bool is_reverse = false) {
+    auto range = range_of_prefix(std::string{ordered_key_prefix} + queue + '/');
+    range.is_reverse = is_reverse;
+    std::string first;
+    state->read_range(range, [&](std::string_view key, const value_loader&) {
+      first = key;
+      return false;
+    });
+    if (!first.empty()) apply(change_kind::erased, first);
+    return first;
+  }
+  /// Passes 1,000 rows through a queue in bursts of `burst` rows, and returns the number of
+  /// internal keys that RocksDB has stepped over for each row.
+  std::uint64_t skipped_keys_per_row(const std::string& queue, int burst, bool is_reverse) {
+    constexpr int rows = 1000;
+    const int direction = is_reverse ? -1 : 1;
+    const auto before = skipped_keys();
+    for (int first = 0; first < rows; first += burst) {
+      for (int i = first; i < first + burst; ++i)
+        apply(change_kind::put, key_of(queue, direction * i));
+      for (int i = first; i < first + burst; ++i)
+        EXPECT_EQ(pop(queue, is_reverse), key_of(queue, direction * i));
+      EXPECT_EQ(pop(queue, is_reverse), "");
+    }
+    return (skipped_keys() - before) / rows;
+  }
+};
+
+TEST_F(RocksQueue, DoesNotStepOverTheSameTombstonesAgain) {
+  for (const int burst : {1, 10, 1000}) {
+    const auto name = std::to_string(burst);
+    EXPECT_LT(skipped_keys_per_row("ascending" + name, burst, /*is_reverse=*/false), 50u) << burst;
+    EXPECT_LT(skipped_keys_per_row("descending" + name, burst, /*is_reverse=*/true), 50u) << burst;
+  }
+}
+
+TEST_F(RocksQueue, FindsARowThatIsInsertedAmongTombstones) {
+  skipped_keys_per_row("queue", /*burst=*/100, /*is_reverse=*/false);
+  for (const int position : {500, -1, 0, 999, 1000, 500}) {
+    for (const bool is_reverse : {false, true}) {
+      apply(change_kind::put, key_of("queue", position));
+      EXPECT_EQ(pop("queue", is_reverse), key_of("queue", position));
+      EXPECT_EQ(pop("queue", is_reverse), "");
+    }
+  }
+}
+
+TEST(EmptyRanges, ForgetTheLightestRangesAtTheirLimit) {
+  rocks::empty_ranges ranges{/*weight_min=*/1, /*bytes_max=*/4096};
+  const auto is_known = [&](const std::string& name) {
+    const auto part = ranges.first_unknown_part({name + "a", name + "b"});
+    return part.to <= part.from;
+  };
+  ranges.add("heavy a", "heavy b", /*skipped=*/1'000'000);
+  for (int i = 0; i < 100; ++i)
+    ranges.add(std::to_string(i) + "a", std::to_string(i) + "b", /*skipped=*/1);
+  EXPECT_TRUE(is_known("heavy "));
+  EXPECT_FALSE(is_known("0"));
 }
 
 TEST_F(RocksState, RequestsAFlushWhenTheMemtableIsFull) {

@@ -15,6 +15,7 @@ key_page scan_keys(record_view& records, std::string_view prefix, const key_posi
   slot_bookmark bookmark{after.slot, after.key};
   scan_budget budget{2 * scan_budget::default_steps, bookmark};
   budget.skip_values();
+  budget.limit_keys_to(prefix);
   const auto next = records.scan(after.slot, budget, [&](std::string_view key, std::string_view) {
     if (!key.starts_with(prefix)) return;
     if (const auto slot = state::slot_of(key); slot > after.slot || key > after.key)

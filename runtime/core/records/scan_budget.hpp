@@ -64,6 +64,16 @@ class scan_budget {
   /// @internal Returns true unless limit_values_to() excludes `key`.
   bool reads_value_of(std::string_view key) const { return !value_filter_ || value_filter_(key); }
 
+  /// @internal Declares that the scan needs only the keys that start with `prefix`, which must
+  ///   outlive the budget. The scan may still visit others.
+  void limit_keys_to(std::string_view prefix) { key_prefix_ = prefix; }
+  /// @internal Returns the argument of limit_keys_to(), or an empty prefix.
+  std::string_view key_prefix() const { return key_prefix_; }
+
+  /// @internal Returns true if a scan from `cursor` continues inside that slot.
+  bool is_inside(std::uint32_t cursor) const {
+    return bookmark_ != nullptr && bookmark_->is_inside(cursor);
+  }
   /// @internal Returns the key after which a scan from `cursor` continues, or an empty string if
   /// the
   ///   scan starts with the whole slot. Clears the bookmark.
@@ -83,6 +93,7 @@ class scan_budget {
   std::size_t remaining_;
   slot_bookmark* bookmark_ = nullptr;
   std::function<bool(std::string_view key)> value_filter_;
+  std::string_view key_prefix_;
 };
 
 /// Visits one record of a scan. The views are valid only during the call.

@@ -18,6 +18,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <functional>
 #include <limits>
 #include <optional>
 #include <tuple>
@@ -106,7 +107,9 @@ rocks_state::rocks_state(std::shared_ptr<database> db, store_name name, std::siz
     : db_(std::move(db)),
       name_(std::move(name)),
       memtable_bytes_(memtable_bytes),
-      empty_ranges_(empty_range_weight_min, memtable_bytes / memtable_bytes_per_cache_byte) {}
+      empty_ranges_(empty_range_weight_min, memtable_bytes / memtable_bytes_per_cache_byte),
+      prefixes_(std::bind_front(&rocks_state::scan_slots, this),
+                memtable_bytes / memtable_bytes_per_cache_byte) {}
 
 rocks_state::~rocks_state() {
   db_->close();
@@ -187,6 +190,7 @@ void rocks_state::clear() {
   throw_if_failed(batch_.DeleteRange(slot_start_key(0), slot_start_key(index_slot + 1)));
   batch_keys_.clear();
   batch_cleared_ = true;
+  prefixes_.drop();
   size_ = 0;
   bytes_ = 0;
 }
@@ -216,7 +220,10 @@ void rocks_state::add_to_batch(const state_change& change) {
                            : batch_.Delete(key_buffer_));
   }
 
-  if (is_put && !before) ++size_;
+  if (is_put && !before) {
+    prefixes_.on_insert(change.key);
+    ++size_;
+  }
   if (!is_put) --size_;
   auto& after = batch_keys_[change.key];
   after = is_put ? std::optional{change.key.size() + change.value.size()} : std::nullopt;
@@ -247,8 +254,8 @@ void rocks_state::apply(std::span<const state_change> changes, const entry_id& e
 /// One RocksDB iterator call skips all tombstones before the next record, however many there are.
 /// To bound the time per call, each seek covers a limited range of slots, and the range shrinks
 /// where there are many tombstones.
-std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
-                                const record_callback& visit) const {
+std::uint32_t rocks_state::scan_slots(std::uint32_t first_slot, std::uint32_t end_slot,
+                                      scan_budget& budget, const record_callback& visit) const {
   const disk_wait_scope reading;
 
   // Appending a zero byte gives the smallest key after the bookmark.
@@ -261,9 +268,9 @@ std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
   rocksdb::ReadOptions options;
   options.iterate_upper_bound = &bound;  // RocksDB re-reads the bound on every seek.
   std::unique_ptr<rocksdb::Iterator> it;
-  for (std::uint32_t span = 1; first_slot < slot_count;) {
+  for (std::uint32_t span = 1; first_slot < end_slot;) {
     // Visit the next `span` slots. Only the first seek starts at the bookmark.
-    const auto to = std::min(first_slot + span, slot_count);
+    const auto to = std::min(first_slot + span, end_slot);
     encode_key(end, to, {});
     bound = end;
     if (!it) it.reset(db_->db().NewIterator(options));
@@ -276,12 +283,12 @@ std::uint32_t rocks_state::scan(std::uint32_t first_slot, scan_budget& budget,
     // Tombstones cost time too, although they yield no record.
     const auto skipped = skipped_key_count() - before;
     budget.spend(seek_steps + skipped * steps_per_key);
-    if (budget.is_exhausted()) return to % slot_count;
+    if (budget.is_exhausted()) return to;
     span = skipped > skipped_keys_threshold ? std::max(span / 2, 1u)
                                             : std::min(span * 2, slots_per_seek_max);
     first_slot = to;
   }
-  return 0;
+  return end_slot;
 }
 
 void rocks_state::read_range(const key_range& range, const range_visitor& visit) const {

@@ -10,6 +10,7 @@
 #include "runtime/storage/rocks/database.hpp"
 #include "runtime/storage/rocks/empty_ranges.hpp"
 #include "runtime/storage/state/keyed_hash.hpp"
+#include "runtime/storage/state/prefix_index.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <rocksdb/write_batch.h>
@@ -41,7 +42,9 @@ class rocks_state final : public state, public persistent_state {
   std::uint64_t size() const override { return size_; }
   std::uint64_t bytes() const override { return bytes_; }
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
-                     const record_callback& visit) const override;
+                     const record_callback& visit) const override {
+    return prefixes_.scan(first_slot, size_, budget, visit);
+  }
   void read_range(const key_range& range, const range_visitor& visit) const override;
   persistent_state* persistence() override { return this; }
 
@@ -61,6 +64,9 @@ class rocks_state final : public state, public persistent_state {
   void add_to_batch(const state_change& change);
   std::optional<std::size_t> stored_bytes(std::string_view key) const;
   void clear();
+  /// See prefix_index::slot_scanner.
+  std::uint32_t scan_slots(std::uint32_t first_slot, std::uint32_t end_slot, scan_budget& budget,
+                           const record_callback& visit) const;
   bool read_index(key_range part, const range_visitor& visit) const;
   std::string encode_metadata() const;
   /// Advances durable_, the last log index on disk, past the memtable flushes that RocksDB has
@@ -80,7 +86,10 @@ class rocks_state final : public state, public persistent_state {
   std::deque<pending_flush> pending_flushes_;
   bool flush_requested_ = false;
   std::size_t unflushed_bytes_ = 0;
-  mutable empty_ranges empty_ranges_;  ///< Mutable because reads fill this cache.
+
+  // -- caches, which reads fill
+  mutable empty_ranges empty_ranges_;
+  mutable prefix_index prefixes_;
 
   // -- scratch state for the entry that is being applied
   rocksdb::WriteBatch batch_;

@@ -9,10 +9,12 @@
 
 #include "runtime/core/ensure.hpp"
 #include "runtime/storage/state/ordered_overlay.hpp"
+#include "runtime/storage/state/prefix_index.hpp"
 #include "runtime/storage/state/slot_table.hpp"
 #include "runtime/storage/state/slot_tree.hpp"
 
 #include <array>
+#include <functional>
 #include <limits>
 #include <map>
 #include <set>
@@ -92,10 +94,10 @@ class slot_tables {
   void prefetch(std::uint32_t slot) const {
     if (const auto* table = find(slot)) understudy::prefetch(table);
   }
-  /// Returns the first slot at or after `slot` that may have records, or slot_count if no such slot
-  /// exists.
-  std::uint32_t next_used_slot(std::uint32_t slot) const {
-    for (; slot < state::slot_count; ++slot) {
+  /// Returns the first slot at or after `slot` that may have records, or at least `end_slot` if no
+  /// such slot comes before it.
+  std::uint32_t next_used_slot(std::uint32_t slot, std::uint32_t end_slot) const {
+    for (; slot < end_slot; ++slot) {
       const auto& group = groups_[slot / group_slots];
       if (!group)
         slot |= group_slots - 1;  // Skip the rest of this group.
@@ -160,30 +162,7 @@ class memory_state final : public state {
   std::uint64_t bytes() const override { return bytes_; }
   std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                      const record_callback& visit) const override {
-    const auto bookmark = budget.take_bookmark(first_slot);
-    auto slot = tables_->next_used_slot(first_slot);
-    while (slot < slot_count) {
-      // Load the next two slots while this one is visited.
-      if (const auto* table = find_table(slot + 2)) table->prefetch_buckets();
-      if (const auto* table = find_table(slot + 1)) table->prefetch_blocks();
-
-      // The records are in the slot's tree or in its table. Only in a tree can the scan stop.
-      const auto after = slot == first_slot ? bookmark : std::string_view{};
-      if (const auto* tree = tables_->find_tree(slot)) {
-        const bool is_complete = tree->scan(slot, after, budget, visit);
-        if (!is_complete) return slot;
-      }
-      const auto* table = tables_->find(slot);
-      table->for_each([&](const record_block::contents& record) {
-        if (after.empty() || record.key > after) visit(record.key, record.value);
-      });
-
-      ++slot;
-      budget.spend(table->scan_cost() + (slot % slots_per_step == 0 ? 1 : 0));
-      if (budget.is_exhausted()) return slot % slot_count;  // 0 after the last slot.
-      slot = tables_->next_used_slot(slot);
-    }
-    return 0;
+    return prefixes_.scan(first_slot, size_, budget, visit);
   }
   void read_range(const key_range& range, const range_visitor& visit) const override {
     range_cursor keys{tables_->ordered_keys, range};
@@ -211,6 +190,34 @@ class memory_state final : public state {
   std::uint64_t hash_of(std::string_view key) const { return table_hash(secret_, key_hash(key)); }
   const slot_table* find_table(std::uint32_t slot) const {
     return slot < slot_count ? tables_->find(slot) : nullptr;
+  }
+  /// See prefix_index::slot_scanner.
+  std::uint32_t scan_slots(std::uint32_t first_slot, std::uint32_t end_slot, scan_budget& budget,
+                           const record_callback& visit) const {
+    const auto bookmark = budget.take_bookmark(first_slot);
+    auto slot = tables_->next_used_slot(first_slot, end_slot);
+    while (slot < end_slot) {
+      // Load the next two slots while this one is visited.
+      if (const auto* table = find_table(slot + 2)) table->prefetch_buckets();
+      if (const auto* table = find_table(slot + 1)) table->prefetch_blocks();
+
+      // The records are in the slot's tree or in its table. Only in a tree can the scan stop.
+      const auto after = slot == first_slot ? bookmark : std::string_view{};
+      if (const auto* tree = tables_->find_tree(slot)) {
+        const bool is_complete = tree->scan(slot, after, budget, visit);
+        if (!is_complete) return slot;
+      }
+      const auto* table = tables_->find(slot);
+      table->for_each([&](const record_block::contents& record) {
+        if (after.empty() || record.key > after) visit(record.key, record.value);
+      });
+
+      ++slot;
+      budget.spend(table->scan_cost() + (slot % slots_per_step == 0 ? 1 : 0));
+      if (budget.is_exhausted()) return slot;
+      slot = tables_->next_used_slot(slot, end_slot);
+    }
+    return end_slot;
   }
   /// Calls visit(i) for each hash, and prefetches the memory for that lookup several iterations
   /// earlier. A lookup follows a chain of four dependent reads: the table, its bucket, the start of
@@ -273,6 +280,7 @@ class memory_state final : public state {
     const bool is_new = tables_->put(secret_, hash, {key, value});
     if (!is_new) return;
     ++size_;
+    prefixes_.on_insert(key);
     if (is_ordered_key(key)) index(key, /*exists=*/true);
   }
   void erase(std::string_view key, std::uint64_t hash) {
@@ -297,6 +305,7 @@ class memory_state final : public state {
   void clear() {
     if (size_ > inline_free_records_max) cleared_ = std::move(tables_);
     tables_ = std::make_unique<slot_tables>();
+    prefixes_.drop();
     size_ = 0;
     bytes_ = 0;
   }
@@ -307,6 +316,10 @@ class memory_state final : public state {
   std::uint64_t size_ = 0;
   std::uint64_t bytes_ = 0;  ///< Includes the header and the padding of each record.
   entry_id applied_;
+  /// Mutable because scans fill this cache. It is freed on the event loop, and so may be only as
+  /// large as one slot's table, which a scan visits without a pause.
+  mutable prefix_index prefixes_{std::bind_front(&memory_state::scan_slots, this),
+                                 slot_table::bytes_max};
   std::vector<std::uint64_t> hashes_;  ///< Table hashes of the changes that are being applied.
 };
 

@@ -1,6 +1,7 @@
 // Tests the RocksDB state on real files: the state contract, crash recovery, corruption and full
 // disks. Destroying a state does not flush it, so the destruction leaves the same files as a killed
 // process.
+#include "runtime/core/records/record_kinds.hpp"
 #include "runtime/live/posix/live_disk.hpp"
 #include "runtime/storage/rocks/database.hpp"
 #include "runtime/storage/rocks/empty_ranges.hpp"
@@ -190,6 +191,25 @@ TEST_F(RocksScan, SkipsABoundedNumberOfClearedKeysPerCall) {
   EXPECT_EQ(scan_all(), 0);
   change(change_kind::put, 0, 10);
   EXPECT_EQ(scan_all(), 10);
+}
+
+TEST_F(RocksScan, FindsAPrefixAmongMoreKeysThanItsIndexHolds) {
+  const auto kind = kind_prefix("account");
+  for (int i = 0; i < 5000; ++i) {
+    const auto key = kind + std::to_string(i);
+    const state_change one{change_kind::put, key, "v"};
+    state->apply({&one, 1}, {state->applied().index.next(), {1}});
+  }
+  const auto prefix = kind + "123";
+  for (int round = 0; round < 2; ++round) {
+    int found = 0;
+    scan_budget budget{SIZE_MAX};
+    budget.limit_keys_to(prefix);
+    state->scan(0, budget, [&](std::string_view key, std::string_view) {
+      if (key.starts_with(prefix)) ++found;
+    });
+    EXPECT_EQ(found, 11);
+  }
 }
 
 // A queue is read at the end at which its rows were erased, where all their tombstones lie.

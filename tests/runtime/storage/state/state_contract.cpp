@@ -2,6 +2,7 @@
 // value alignment and incremental scans.
 #include "tests/runtime/storage/state/state_contract.hpp"
 
+#include "runtime/core/records/record_kinds.hpp"
 #include "runtime/service/key_scan.hpp"
 #include "runtime/service/request_changes.hpp"
 #include "tests/support/colliding_keys.hpp"
@@ -12,6 +13,44 @@
 #include <vector>
 
 namespace understudy::test {
+
+namespace {
+
+/// Shows a state to scan_keys(), and counts the work.
+struct listed_state final : request_view_base {
+  explicit listed_state(const understudy::state& shown) : request_view_base(0), records(shown) {}
+
+  record_bytes get(std::string_view key) override { return records.get(key); }
+  void put(std::string_view, std::string) override {}
+  void erase(std::string_view) override {}
+  void clear() override {}
+  std::uint64_t size() override { return 0; }
+  std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& f) override {
+    ++scans;
+    return records.scan(from, budget, [&](std::string_view key, std::string_view value) {
+      ++visited;
+      f(key, value);
+    });
+  }
+
+  /// Returns the keys of all pages.
+  std::multiset<std::string> list(const std::string& prefix, std::size_t count_max = 1000) {
+    std::multiset<std::string> keys;
+    for (std::optional<key_position> next = key_position{}; next;) {
+      const auto page = scan_keys(*this, prefix, *next, count_max);
+      EXPECT_LE(page.keys.size(), count_max);
+      keys.insert(page.keys.begin(), page.keys.end());
+      next = page.next;
+    }
+    return keys;
+  }
+
+  const understudy::state& records;
+  std::size_t scans = 0;
+  std::size_t visited = 0;
+};
+
+}  // namespace
 
 std::map<std::string, std::string> State::scan() const {
   std::map<std::string, std::string> found;
@@ -278,29 +317,58 @@ TEST_P(State, ReadsRangesLikeAMapAlsoThroughAWriteSet) {
 }
 
 TEST_P(State, ListsEachKeyOnceInPagesAlsoInALargeSlot) {
-  struct view final : request_view_base {
-    explicit view(const understudy::state& shown) : request_view_base(0), records(shown) {}
-    record_bytes get(std::string_view) override { return std::nullopt; }
-    void put(std::string_view, std::string) override {}
-    void erase(std::string_view) override {}
-    void clear() override {}
-    std::uint64_t size() override { return 0; }
-    std::uint32_t scan(std::uint32_t from, scan_budget& budget, const record_callback& f) override {
-      return records.scan(from, budget, f);
-    }
-    const understudy::state& records;
-  } records{*state};
   std::multiset<std::string> stored;
-  std::multiset<std::string> listed;
   for (int i = 0; i < 12'000; ++i)
     put(*stored.insert(colliding_key(i)), ""), put(*stored.insert(std::to_string(i)), "");
-  for (std::optional<key_position> next = key_position{}; next;) {
-    auto page = scan_keys(records, "", *next, 1000);
-    ASSERT_LE(page.keys.size(), 1000u);
-    listed.insert(page.keys.begin(), page.keys.end());
-    next = page.next;
+  EXPECT_TRUE(listed_state{*state}.list("") == stored);
+}
+
+TEST_P(State, ListsAPrefixWithoutVisitingMostRecords) {
+  const auto kind = kind_prefix("account");
+  for (int i = 10'000; i < 30'000; ++i) put(kind + std::to_string(i), "");
+  EXPECT_EQ(listed_state{*state}.list(kind + "2000").size(), 10u);
+
+  listed_state records{*state};
+  EXPECT_EQ(records.list(kind + "12345").size(), 1u);
+  EXPECT_EQ(records.list(kind_prefix("without entities")).size(), 0u);
+  EXPECT_LT(records.visited, 2000u);
+  EXPECT_LE(records.scans, 8u);
+}
+
+TEST_P(State, ListsAPrefixLikeASetWhileKeysChange) {
+  const auto kind = kind_prefix("account");
+  std::mt19937 random{1};
+  std::set<std::string> model;
+  const auto change_keys = [&](int count) {
+    for (int i = 0; i < count; ++i) {
+      put(*model.insert(kind + std::to_string(random() % 100'000)).first, "");
+      const auto erased = kind + std::to_string(random() % 100'000);
+      model.erase(erased);
+      erase(erased);
+    }
+  };
+  const auto expect_listed = [&](const std::string& prefix) {
+    std::multiset<std::string> expected;
+    for (const auto& key : model)
+      if (key.starts_with(prefix)) expected.insert(key);
+    EXPECT_TRUE(listed_state{*state}.list(prefix, /*count_max=*/50) == expected) << prefix;
+  };
+
+  // Keys also change between the pages of the listing that builds the index.
+  change_keys(5000);
+  listed_state records{*state};
+  for (std::optional<key_position> next = key_position{}; next; change_keys(20))
+    next = scan_keys(records, kind + "1", *next, 1000).next;
+  for (int prefix = 10; prefix < 100; ++prefix) {
+    change_keys(20);
+    expect_listed(kind + std::to_string(prefix));
   }
-  EXPECT_TRUE(listed == stored);
+
+  // Ascending keys all fall into one bucket, until the index is dropped.
+  for (int i = 10'000; i < 11'500; ++i) {
+    put(*model.insert(kind + "new" + std::to_string(i)).first, "");
+    if (i % 300 == 0) expect_listed(kind + "new" + std::to_string(i));
+  }
 }
 
 }  // namespace understudy::test

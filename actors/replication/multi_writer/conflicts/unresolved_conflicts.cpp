@@ -70,9 +70,9 @@ void unresolved_conflicts::skip_compacted_entries(unresolved_conflict& conflict)
 crdt::dot unresolved_conflicts::observe_siblings(std::string_view key,
                                                  conflict_history& history) const {
   const auto& records = store_.records();
-  const auto cells = records.cells_of(key);
-  const auto* whole = cells.find({});
-  if (whole == nullptr || whole->siblings.empty()) return {};
+  const auto cells = records.open_cells(key);
+  const auto whole = cells.find(crdt::whole_record_cell_id);
+  if (!whole || whole->siblings.empty()) return {};
 
   const auto dot_of = records.tag_resolver();
   std::vector<crdt::dot> ids;

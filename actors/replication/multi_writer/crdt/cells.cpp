@@ -209,6 +209,23 @@ std::int64_t cell::counter_value(std::int64_t base) const {
   return static_cast<std::int64_t>(std::clamp<wide>(result, bounds::min(), bounds::max()));
 }
 
+void cell::encode(std::string& out) const {
+  put_text(id, out);
+  put_varint(siblings.size(), out);
+  for (const auto& version : siblings) put_sibling(version, out);
+  put_varint(contributions.size(), out);
+  for (const auto& contributed : contributions) put_contribution(contributed, out);
+}
+
+cell cell::decode(varint_reader& in) {
+  cell decoded{in.text()};
+  for (auto count = in.varint(); count > 0 && in.ok(); --count)
+    decoded.siblings.push_back(read_sibling(in));
+  for (auto count = in.varint(); count > 0 && in.ok(); --count)
+    decoded.contributions.push_back(read_contribution(in));
+  return decoded;
+}
+
 void reset_contribution(cell& target, const dot& until, std::int64_t total,
                         const cell_map::tag_resolver& dot_of) {
   const auto it = std::ranges::find_if(target.contributions, [&](const contribution& each) {
@@ -233,8 +250,7 @@ const cell* cell_map::find(std::string_view id) const {
 
 const sibling* cell_map::newest_version(std::string_view id) const {
   const auto* found = find(id);
-  if (found == nullptr || found->siblings.empty())
-    found = find(std::string{fallback_prefix}.append(id));
+  if (found == nullptr || found->siblings.empty()) found = find(fallback_id(id));
   return found == nullptr || found->siblings.empty() ? nullptr : &found->siblings.front();
 }
 
@@ -435,13 +451,7 @@ bool paths_overlap(std::string_view path, std::string_view other) {
 
 void cell_map::encode(std::string& out) const {
   put_varint(cells_.size(), out);
-  for (const auto& each : cells_) {
-    put_text(each.id, out);
-    put_varint(each.siblings.size(), out);
-    for (const auto& version : each.siblings) put_sibling(version, out);
-    put_varint(each.contributions.size(), out);
-    for (const auto& contributed : each.contributions) put_contribution(contributed, out);
-  }
+  for (const auto& each : cells_) each.encode(out);
 }
 
 std::optional<cell_map> cell_map::decode(std::string_view bytes) {
@@ -449,16 +459,8 @@ std::optional<cell_map> cell_map::decode(std::string_view bytes) {
   varint_reader in{bytes};
   cell_map decoded;
   for (auto count = in.varint(); count > 0 && in.ok(); --count) {
-    cell next{in.text()};
+    auto next = cell::decode(in);
     in.require(decoded.cells_.empty() || decoded.cells_.back().id < next.id);
-    for (auto sibling_count = in.varint(); sibling_count > 0 && in.ok(); --sibling_count) {
-      const hlc_timestamp timestamp{in.fixed64()};
-      const auto tag = in.fixed64();
-      next.siblings.push_back({timestamp, tag, in.text()});
-    }
-    for (auto contribution_count = in.varint(); contribution_count > 0 && in.ok();
-         --contribution_count)
-      next.contributions.push_back(read_contribution(in));
     in.require(!next.empty());
     decoded.cells_.push_back(std::move(next));
   }

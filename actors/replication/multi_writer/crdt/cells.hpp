@@ -36,6 +36,11 @@ struct sibling {
   std::string_view value;
 };
 
+/// Reads one version of an encoded cell.
+inline sibling read_sibling(varint_reader& in) {
+  return {{in.fixed64()}, in.fixed64(), in.text()};
+}
+
 /// The sum of earlier origins' contributions that counter compaction has moved into a contribution.
 /// The sum is absolute, so concurrent compactions do not add up: the greatest carried_sum wins.
 struct carried_sum {
@@ -77,6 +82,10 @@ struct cell {
   std::vector<contribution> contributions = {};
 
   bool empty() const { return siblings.empty() && contributions.empty(); }
+  /// Writes the id, the count of the versions, each version, and the contributions.
+  void encode(std::string& out) const;
+  /// Reverses encode(). Malformed input leaves `in` in the failed state.
+  static cell decode(varint_reader& in);
   /// Returns `base` plus all contributions. The sum saturates at the limits of int64_t, so that
   /// every replica computes the same value on overflow.
   std::int64_t counter_value(std::int64_t base) const;
@@ -127,6 +136,8 @@ struct cell_delta {
   static std::optional<cell_delta> decode(std::string_view bytes);
 };
 
+/// Id of the cell that holds a record which is stored as one value.
+constexpr std::string_view whole_record_cell_id{};
 /// Id of the cell that holds all last-write-wins fields, which are the fields without a merge
 /// annotation (see lww_fields.hpp). The id of any other field's cell starts with the field's
 /// number, counted from 1.
@@ -139,6 +150,9 @@ constexpr std::string_view entry_counter_prefix{"\xff\xfe"};
 /// repeats a value that a write has only read, and counts only while that cell has no version. A
 /// fallback thus never overwrites a concurrent change, and is never a lost write.
 constexpr std::string_view fallback_prefix{"\xff\xff"};
+inline std::string fallback_id(std::string_view id) {
+  return std::string{fallback_prefix}.append(id);
+}
 /// Returns the id of the cell for which the fallback cell `id` stands in, or else `id` itself.
 constexpr std::string_view without_fallback_prefix(std::string_view id) {
   return id.starts_with(fallback_prefix) ? id.substr(fallback_prefix.size()) : id;

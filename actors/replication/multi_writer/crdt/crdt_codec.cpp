@@ -30,7 +30,6 @@
 namespace understudy::crdt {
 namespace {
 
-constexpr std::string_view whole_record_cell_id{};
 constexpr auto element_sign_bit = std::uint64_t{1} << 63;
 
 /// Returns a serialized Cap'n Proto message whose root pointer is null.
@@ -93,10 +92,6 @@ std::string entry_counter_id(std::string_view entry_id, capnp::StructSchema::Fie
   const auto ordinal = counter.getProto().getOrdinal().getExplicit();
   return std::string{entry_counter_prefix}.append(entry_id) + static_cast<char>(ordinal >> 8) +
          static_cast<char>(ordinal);
-}
-
-std::string fallback_id(std::string_view id) {
-  return std::string{fallback_prefix}.append(id);
 }
 
 std::string encode_counter_base(std::int64_t number) {

@@ -45,6 +45,28 @@ bool undoes_erase(const change& record_change, const cell_delta* delta, const ce
   return stores_whole_record ? !record_change.base.none() : repeats_fields(*delta);
 }
 
+/// Returns the sorted ids of the cells that `delta` changes, and of those that show its conflicts.
+/// Returns nullopt if that may be any cell, because the change concerns the whole record.
+std::optional<std::vector<std::string>> cells_concerned_by(const cell_delta* delta) {
+  if (delta == nullptr || delta->resets_all) return std::nullopt;
+  std::vector<std::string> ids;
+  ids.reserve(3 + delta->changes.size());
+  for (const auto id : {whole_record_cell_id, renewal_cell_id, lww_cell_id}) ids.emplace_back(id);
+  for (const auto& each : delta->changes) {
+    if (each.id == whole_record_cell_id) return std::nullopt;
+    ids.emplace_back(each.id);
+
+    // An element is removed only if both its cell and its fallback end up empty.
+    if (!each.resets || each.value) continue;
+    const auto element = without_fallback_prefix(each.id);
+    ids.emplace_back(element);
+    ids.push_back(fallback_id(element));
+  }
+  std::ranges::sort(ids);
+  ids.erase(std::unique(ids.begin(), ids.end()), ids.end());
+  return ids;
+}
+
 /// Bounds the memory of record_store::removals_ while a node is unreachable.
 constexpr std::size_t removals_max = 100'000;
 
@@ -227,7 +249,13 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
   // A snapshot chunk that is ahead of the log may already contain this change.
   if (!is_consistent() && slot_covers(record_change.key, writer_entry.id)) return;
 
-  auto record_cells = siblings_.read_cells(record_change.key);
+  // A record may have many cells, so work only on those that the change concerns.
+  const bool has_cells = get(record_change.key).form == record_form::cells;
+  const auto ids = has_cells ? cells_concerned_by(delta) : std::nullopt;
+  const auto read_cells = [&] {
+    return ids ? open_cells(record_change.key).select(*ids) : cells_of(record_change.key);
+  };
+  auto record_cells = read_cells();
   if (conflicts != nullptr && is_consistent() && undoes_erase(record_change, delta, record_cells))
     conflicts->push_back({.kind = conflict_kind::erased_updated,
                           .key = std::string{record_change.key},
@@ -244,7 +272,10 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
       record_cells.get_or_insert({}).siblings.push_back(
           {writer_entry.timestamp, tag, record_change.value});
   }
-  siblings_.write(record_change.key, record_cells);
+  if (ids)
+    siblings_.write(record_change.key, record_cells, *ids);
+  else
+    siblings_.write(record_change.key, record_cells);
 
   // Only versions can conflict, so a record of increments alone needs no search.
   if (conflicts == nullptr || !is_consistent()) return;
@@ -253,7 +284,7 @@ void record_store::apply_to_cells(const entry& writer_entry, const change& recor
     return;
 
   // The cells point into the previous stored record, which the write has freed. Read them again.
-  record_cells = siblings_.read_cells(record_change.key);
+  record_cells = read_cells();
   auto concurrent = find_cell_conflict(record_cells, writer_entry, tag);
   if (!concurrent) concurrent = find_overridden_write(record_cells, writer_entry, tag);
   if (!concurrent && delta != nullptr)

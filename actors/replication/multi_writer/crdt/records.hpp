@@ -90,6 +90,8 @@ class record_store {
   /// Returns the independently merged parts (cells) of a record. A record that merges as a whole
   /// has one cell with the id "".
   cell_map cells_of(std::string_view key) const { return siblings_.read_cells(key); }
+  /// See sibling_store::open_cells().
+  stored_cells open_cells(std::string_view key) const { return siblings_.open_cells(key); }
   cell_map::tag_resolver tag_resolver() const {
     return [this](std::uint64_t tag) { return siblings_.dot_of(tag); };
   }

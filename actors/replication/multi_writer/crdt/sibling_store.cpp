@@ -122,7 +122,9 @@ void sibling_store::sort_newest_first(std::vector<sibling>& siblings) const {
 sibling_store::record_summary sibling_store::decode_summary(std::string_view bytes) {
   // The second word is either a version's tag, or a marker for one of the two other layouts.
   const sibling first{{word_at(bytes, 0)}, word_at(bytes, 1), bytes.substr(2 * word_bytes)};
-  if (first.tag == cells_tag) return {first, record_form::cells};
+  if (first.tag == cells_tag)
+    return {{first.timestamp, first.tag, stored_cells{{first.value}}.encoded()},
+            record_form::cells};
   if (first.tag != siblings_tag) return {first, record_form::single};
   auto remaining = first.value;
   return {pop_sibling(remaining), record_form::siblings};
@@ -169,11 +171,21 @@ cell_map sibling_store::read_cells(std::string_view key) const {
     decode_siblings(*bytes, record_cells.get_or_insert({}).siblings);
     return record_cells;
   }
+  return stored_cells{{bytes->substr(2 * word_bytes)}}.decode_all();
+}
 
-  // This store has encoded the cells itself, so they are valid.
-  auto decoded = cell_map::decode(bytes->substr(2 * word_bytes));
-  ensure(decoded.has_value(), bytes->size());
-  return std::move(*decoded);
+stored_cells sibling_store::open_cells(std::string_view key) const {
+  const auto bytes = state_->get(key);
+  if (!bytes) return {};
+  if (word_at(*bytes, 1) != cells_tag) {
+    const auto copy = std::make_shared<std::string>();
+    stored_cells::encode(read_cells(key), *copy);
+    return stored_cells{{*copy, copy}};
+  }
+
+  auto stored = bytes.can_share() ? bytes.share() : pinned_bytes{*bytes};
+  stored.bytes.remove_prefix(2 * word_bytes);
+  return stored_cells{std::move(stored)};
 }
 
 void sibling_store::write(std::string_view key, const sibling& version) {
@@ -224,7 +236,25 @@ void sibling_store::write(std::string_view key, cell_map& record_cells) {
   for (auto& each : record_cells.items()) sort_newest_first(each.siblings);
   buffer_.clear();
   put_words({0, cells_tag}, buffer_);
-  record_cells.encode(buffer_);
+  stored_cells::encode(record_cells, buffer_);
+  apply_change({understudy::change_kind::put, key, buffer_});
+}
+
+void sibling_store::write(std::string_view key, cell_map& changed,
+                          std::span<const std::string> ids) {
+  // Any cell that stays is not the whole record's, so the record keeps its form. If none stays, the
+  // record may vanish, or get a compact layout.
+  const auto stored = open_cells(key);
+  if (!stored.has_other_than(ids)) {
+    write(key, changed);
+    return;
+  }
+
+  changed.drop_empty();
+  for (auto& each : changed.items()) sort_newest_first(each.siblings);
+  buffer_.clear();
+  put_words({0, cells_tag}, buffer_);
+  stored.encode_replaced(ids, changed, buffer_);
   apply_change({understudy::change_kind::put, key, buffer_});
 }
 

@@ -6,7 +6,7 @@
 /// - One version: [timestamp u64][tag u64][value].
 /// - Several versions: [count u64][siblings_tag], then for each version, winner first, [timestamp
 ///   u64][tag u64][length u64][value, padded to a multiple of 8 bytes].
-/// - Independently merged cells: [0][cells_tag][encoded cells].
+/// - Independently merged cells: [0][cells_tag][cells with their index, see stored_cells.hpp].
 ///
 /// A tag identifies the log entry that wrote a version. The upper 16 bits identify the entry's
 /// origin (writing replica), as an index into this store's writer table. The lower 48 bits are the
@@ -16,6 +16,7 @@
 
 #include "actors/replication/multi_writer/crdt/absent_revisions.hpp"
 #include "actors/replication/multi_writer/crdt/cells.hpp"
+#include "actors/replication/multi_writer/crdt/stored_cells.hpp"
 #include "runtime/storage/state/state.hpp"
 
 #include <cstdint>
@@ -71,11 +72,16 @@ class sibling_store {
   /// Returns the cells of a record of any form. A single-value record yields one cell with the
   /// empty id.
   cell_map read_cells(std::string_view key) const;
+  /// Like read_cells(), but decodes a cell only on demand. Copies a record that has whole versions.
+  stored_cells open_cells(std::string_view key) const;
   /// Sorts `siblings` newest first and stores the siblings as the record's only versions. An empty
   /// vector erases the record. The values may point into the stored record.
   void write(std::string_view key, std::vector<sibling>& siblings);
   void write(std::string_view key, const sibling& version);
   void write(std::string_view key, cell_map& record_cells);
+  /// Replaces the cells `ids` of a record of cells with `changed`, and keeps the others. `ids` must
+  /// be sorted, and include whole_record_cell_id.
+  void write(std::string_view key, cell_map& changed, std::span<const std::string> ids);
   void clear();
   /// Returns the revisions of absent keys. This store reports every erased record to the table.
   absent_revisions& absent_keys() const { return absent_keys_; }

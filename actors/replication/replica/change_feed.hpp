@@ -37,7 +37,8 @@ class change_feed {
   bool is_suspended() const { return suspended_; }
   /// Returns true if publish() has a consumer. Otherwise the caller need not collect the changes.
   bool is_observed() const { return !suspended_ && (observer_ || hook_); }
-  /// Returns true if a consumer needs the results of the application's merge functions.
+  /// Returns true if a consumer needs the merged values of the application's records. The runtime
+  /// of entities asks only whether such a record exists.
   bool needs_merged_values() const { return static_cast<bool>(hook_); }
   /// Returns true if the caller must announce each change with before_change() or before_clear().
   bool is_exporting() const { return !export_.expired(); }

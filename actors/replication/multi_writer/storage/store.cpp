@@ -203,12 +203,18 @@ void store::announce_changes(const crdt::entry& next) {
       feed_->before_change(each.key);
 }
 
-/// Without a commit hook, the newest of several versions will do. A bug in a merge function then
-/// hits only the node that reads the record, and not all replicas at once.
+/// Without a commit hook, the feed needs to know of an application's record only that it exists.
+/// The newest of several versions will do. A bug in a merge function then hits only the node that
+/// reads the record, and not all replicas at once. A record of cells need not be assembled at all,
+/// unless it has renewals, which may be all that a delete has left.
 record_bytes store::value_for_feed(std::string_view key) const {
-  if (!feed_->needs_merged_values())
-    if (auto found = records_.get(key); found.form == crdt::record_form::siblings)
-      return std::move(found.value);
+  if (!feed_->needs_merged_values()) {
+    auto found = records_.get(key);
+    if (found.form == crdt::record_form::siblings) return std::move(found.value);
+    if (found.form == crdt::record_form::cells &&
+        !records_.open_cells(key).contains(crdt::renewal_cell_id))
+      return std::string_view{};
+  }
   return feed_->records().get(key);
 }
 

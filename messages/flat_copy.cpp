@@ -46,6 +46,8 @@ class contiguity_checker {
   explicit contiguity_checker(const capnp::word* begin, std::size_t words_max = SIZE_MAX)
       : end_(begin), words_left_(words_max) {}
   const capnp::word* end() const { return end_; }
+  /// Makes the traversal also fail at a list of bytes for which `accepts` returns false.
+  void require_of_bytes(bytes_predicate accepts) { accepts_ = accepts; }
 
   /// Advances end() past `count` structs and all objects that the structs point to. Returns false
   /// if an object is not contiguous with the previous object, or is nested too deeply.
@@ -92,12 +94,16 @@ class contiguity_checker {
     }
     static constexpr std::array<std::size_t, 6> bits{0, 1, 8, 16, 32, 64};
     const auto element_bits = bits[static_cast<std::size_t>(pointer.element_size())];
-    return skip_words((pointer.count() * element_bits + 63) / 64);
+    const auto* content = reinterpret_cast<const char*>(end_);
+    if (!skip_words((pointer.count() * element_bits + 63) / 64)) return false;
+    if (accepts_ == nullptr || pointer.element_size() != capnp::ElementSize::BYTE) return true;
+    return accepts_({content, pointer.count()});
   }
 
   const capnp::word* end_;
   std::size_t words_left_;
   int levels_left_ = capnp::ReaderOptions{}.nestingLimit;
+  bytes_predicate accepts_ = nullptr;
 };
 
 }  // namespace
@@ -106,6 +112,15 @@ bool is_flat_segment(kj::ArrayPtr<const capnp::word> segment) {
   // The segment begins with the root pointer, like a struct that has this one field.
   contiguity_checker checker{segment.begin(), segment.size()};
   return checker.skip_structs(1, 0, 1) && checker.end() == segment.end();
+}
+
+bool is_flat_list_of(capnp::List<capnp::AnyStruct>::Reader list, bytes_predicate accepts) {
+  if (list.size() == 0 || list[0].getPointerSection().size() == 0) return true;
+  const auto data = list[0].getDataSection();
+  contiguity_checker checker{reinterpret_cast<const capnp::word*>(data.begin())};
+  checker.require_of_bytes(accepts);
+  return checker.skip_structs(list.size(), data.size() / sizeof(capnp::word),
+                              list[0].getPointerSection().size());
 }
 
 bool flat_copy(capnp::AnyStruct::Reader source, std::string& out) {

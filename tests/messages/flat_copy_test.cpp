@@ -87,5 +87,19 @@ TEST(FlatSegment, HasNoHoleAndNoPointerBeyondItsEnd) {
   EXPECT_FALSE(is_flat_segment(message.getSegmentsForOutput()[0]));
 }
 
+TEST(FlatCopy, ShowsEachTextOfAContiguousListToThePredicate) {
+  capnp::MallocMessageBuilder message;
+  auto order = message.initRoot<later::Order>();
+  fill_in_order(order);
+  const auto lines =
+      capnp::AnyList::Reader{order.asReader().getLines()}.as<capnp::List<capnp::AnyStruct>>();
+  const auto accept_all = [](std::string_view) { return true; };
+  EXPECT_TRUE(is_flat_list_of(lines, accept_all));
+  EXPECT_FALSE(
+      is_flat_list_of(lines, [](std::string_view text) { return !text.starts_with("Assam"); }));
+  order.getLines()[0].setText("green");
+  EXPECT_FALSE(is_flat_list_of(lines, accept_all)) << "the new text lies behind the others";
+}
+
 }  // namespace
 }  // namespace understudy::test

@@ -1,5 +1,7 @@
 #include "runtime/core/records/erased_text_check.hpp"
 
+#include "messages/flat_copy.hpp"
+
 #include <capnp/dynamic.h>
 #include <fmt/format.h>
 
@@ -16,6 +18,11 @@ namespace {
 
 /// The checks of one thread form a stack, which each check links through `outer_`.
 thread_local erased_text_check* innermost_text_check = nullptr;
+
+/// Returns false if `bytes` end like a text, and have a further NUL byte.
+bool is_free_of_inner_nul(std::string_view bytes) {
+  return !bytes.ends_with('\0') || bytes.find('\0') + 1 == bytes.size();
+}
 
 bool has_nul_inside(capnp::AnyPointer::Reader pointer);
 
@@ -35,13 +42,17 @@ bool has_nul_inside(capnp::AnyPointer::Reader pointer) {
   auto list = pointer.getAs<capnp::AnyList>();
   if (list.getElementSize() == capnp::ElementSize::BYTE) {
     const auto raw = list.getRawBytes().asChars();
-    const std::string_view bytes{raw.begin(), raw.size()};
-    return bytes.ends_with('\0') && bytes.find('\0') + 1 < bytes.size();
+    return !is_free_of_inner_nul({raw.begin(), raw.size()});
   }
-  if (list.getElementSize() == capnp::ElementSize::POINTER ||
-      list.getElementSize() == capnp::ElementSize::INLINE_COMPOSITE)
-    for (const auto each : list.as<capnp::List<capnp::AnyStruct>>())
-      if (has_nul_inside(each)) return true;
+  if (list.getElementSize() != capnp::ElementSize::POINTER &&
+      list.getElementSize() != capnp::ElementSize::INLINE_COMPOSITE)
+    return false;
+
+  // A list that the handler has left alone is still flat, and needs no Reader for each element.
+  const auto elements = list.as<capnp::List<capnp::AnyStruct>>();
+  if (is_flat_list_of(elements, is_free_of_inner_nul)) return false;
+  for (const auto each : elements)
+    if (has_nul_inside(each)) return true;
   return false;
 }
 

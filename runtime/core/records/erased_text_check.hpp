@@ -31,7 +31,7 @@ class erased_text_check {
                   std::shared_ptr<const void> owner = {});
   /// Adds another value that the handler has received, and that outlives verify().
   void add_input(capnp::StructSchema type, capnp::AnyPointer::Reader value);
-  /// Adds a value that the handler stores, sends or returns.
+  /// Adds a value that the handler stores, sends or returns. It must lie in a message builder.
   void add_output(capnp::StructSchema type, capnp::AnyPointer::Reader value);
 
   /// Returns false if the handler had no text to erase, so that verify() cannot fail.

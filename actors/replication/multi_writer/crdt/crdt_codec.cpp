@@ -1,10 +1,7 @@
-// The file has one part for each direction:
-//
-// - Writing. flatten_record() lists the *leaves* of a record: its counters, set elements and map
-//   entries. delta_builder compares the leaves before and after the handler, and records each
-//   difference as a change of a cell.
-// - Reading. materialize() starts with the last-write-wins fields, and adds each counter, set and
-//   map from its cells.
+// The *leaves* of a record are its counters, set elements and map entries. delta_builder compares
+// the leaves before and after the handler, and records each difference as a change of a cell.
+// record_comparison.hpp first sorts out the elements that the handler has left alone, which thus
+// need no leaf.
 //
 // The value of a counter is its *base*, which the last overwrite has stored, plus its increments.
 #include "actors/replication/multi_writer/crdt/crdt_codec.hpp"
@@ -12,8 +9,8 @@
 #include <understudy/record.hpp>
 
 #include "actors/replication/multi_writer/crdt/counters/counter_compaction.hpp"
-#include "actors/replication/multi_writer/crdt/counters/counter_record.hpp"
 #include "actors/replication/multi_writer/crdt/lww_fields.hpp"
+#include "actors/replication/multi_writer/crdt/record_comparison.hpp"
 #include "actors/replication/multi_writer/crdt/varint.hpp"
 
 #include <algorithm>
@@ -66,53 +63,11 @@ std::string encode_element_key(const capnp::DynamicValue::Reader& value) {
   return key;
 }
 
-/// Decodes a key from encode_element_key() and stores the value in `list` at `index`.
-void set_element_from_key(capnp::DynamicList::Builder list, unsigned index,
-                          const std::string& key) {
-  const auto type = list.getSchema().getElementType();
-  if (type.isText()) {
-    list.set(index, capnp::Text::Reader{key.c_str(), key.size()});
-    return;
-  }
-  if (type.isData()) {
-    list.set(index, capnp::Data::Reader{reinterpret_cast<const kj::byte*>(key.data()), key.size()});
-    return;
-  }
-
-  std::uint64_t number = 0;
-  for (const char each : key) number = number << 8 | static_cast<unsigned char>(each);
-  const bool is_unsigned = type.isUInt64() || type.isUInt32() || type.isUInt16() || type.isUInt8();
-  if (is_unsigned)
-    list.set(index, number);
-  else
-    list.set(index, static_cast<std::int64_t>(number ^ element_sign_bit));
-}
-
-std::string entry_counter_id(std::string_view entry_id, capnp::StructSchema::Field counter) {
-  const auto ordinal = counter.getProto().getOrdinal().getExplicit();
-  return std::string{entry_counter_prefix}.append(entry_id) + static_cast<char>(ordinal >> 8) +
-         static_cast<char>(ordinal);
-}
-
 std::string encode_counter_base(std::int64_t number) {
   std::string bytes;
   put_fixed64(static_cast<std::uint64_t>(number), bytes);
   return bytes;
 }
-
-std::int64_t default_of(capnp::StructSchema::Field counter) {
-  return counter.getProto().getSlot().getDefaultValue().getInt64();
-}
-
-/// Returns the value of the counter `id`. `initial` is the base if no write has stored one.
-std::int64_t read_counter(const cell_map& cells, std::string_view id, std::int64_t initial) {
-  const auto* written = cells.newest_version(id);
-  const auto base = written != nullptr ? decode_counter_base(written->value) : initial;
-  const auto* counter = cells.find(id);
-  return counter != nullptr ? counter->counter_value(base) : base;
-}
-
-// -- Writing: from two versions of a record to a delta
 
 /// One counter, set element or map entry of a record, as a handler sees the record.
 struct leaf {
@@ -151,40 +106,38 @@ bool has_only_key(const leaf& entry) {
   return canonical_bytes(rest.asReader()).size() == sizeof(capnp::word);  // Only the root pointer.
 }
 
-/// Returns the counters, set elements and map entries of a record, sorted by cell id. Of several
-/// elements with the same key, only the first element is kept.
-std::vector<leaf> flatten_record(const merge_plan& plan, capnp::DynamicStruct::Reader record) {
-  std::vector<leaf> leaves;
-  for (const auto& merged : plan.merged_fields) {
-    const auto id = cell_id(merged.field);
-    const auto value = record.get(merged.field);
-    if (merged.kind == merge_kind::counter) {
-      leaves.push_back({id, &merged, {}, value.as<std::int64_t>()});
-      continue;
-    }
-    for (const auto element : value.as<capnp::DynamicList>()) {
-      if (merged.kind == merge_kind::set) {
-        leaves.push_back({id + encode_element_key(element), &merged});
-      } else {
-        const auto entry = element.as<capnp::DynamicStruct>();
-        leaves.push_back(
-            flatten_entry(id + encode_element_key(entry.get(*merged.key)), merged, entry));
-      }
-    }
-  }
+leaf flatten_element(const merge_plan::merged_field& merged,
+                     const capnp::DynamicValue::Reader& element) {
+  auto id = cell_id(merged.field) + key_of_element(merged, element);
+  if (merged.kind == merge_kind::set) return {std::move(id), &merged};
+  return flatten_entry(std::move(id), merged, element.as<capnp::DynamicStruct>());
+}
 
+/// Appends all leaves of one field of `record` to `leaves`.
+void flatten_field(const merge_plan::merged_field& merged, capnp::DynamicStruct::Reader record,
+                   std::vector<leaf>& leaves) {
+  const auto value = record.get(merged.field);
+  if (merged.kind == merge_kind::counter) {
+    leaves.push_back({cell_id(merged.field), &merged, {}, value.as<std::int64_t>()});
+    return;
+  }
+  for (const auto element : value.as<capnp::DynamicList>())
+    leaves.push_back(flatten_element(merged, element));
+}
+
+/// Sorts `leaves` by cell id. Of several elements with the same key, keeps only the first.
+void sort_leaves(std::vector<leaf>& leaves) {
   // The stable sort keeps the first of equal elements in front.
   std::ranges::stable_sort(leaves, {}, &leaf::id);
   const auto same = [](const leaf& a, const leaf& b) { return a.id == b.id; };
   leaves.erase(std::unique(leaves.begin(), leaves.end(), same), leaves.end());
-  return leaves;
 }
 
 /// Computes a cell_delta by comparing the record that a handler read with the record that the
 /// handler wrote.
 class delta_builder {
  public:
-  delta_builder(const merge_plan& plan, const record_write& update, const cell_map& current,
+  delta_builder(const merge_plan& plan, const record_write& update, const stored_cells& current,
                 const record_store& records)
       : plan_(plan),
         write_(update),
@@ -198,7 +151,7 @@ class delta_builder {
     // An overwrite and an erase start from nothing. So does the first edit of a record that is
     // stored whole, which the edit splits into cells.
     const bool replaces = write_.replaces_record || !write_.after;
-    const bool resets_all = replaces || whole_record_ != nullptr;
+    const bool resets_all = replaces || whole_record_.has_value();
     if (resets_all) reset_cells(/*keeps_own_counters=*/!replaces);
 
     // Unless the record is erased, compare its two versions leaf by leaf.
@@ -207,9 +160,8 @@ class delta_builder {
       record_message after_message{write_.after};
       const auto before = before_message.as(plan_.type);
       const auto after = after_message.as(plan_.type);
-      before_ = flatten_record(plan_, before);
-      after_ = flatten_record(plan_, after);
       if (has_lww_cell()) write_lww_cell(before, after);
+      flatten(before, after);
       if (replaces)
         write_all_leaves();
       else
@@ -229,7 +181,8 @@ class delta_builder {
   /// counters with their increments, so these must stay (`keeps_own_counters`). The increments of
   /// map entries were not visible in such a record, and are always cancelled.
   void reset_cells(bool keeps_own_counters) {
-    for (const auto& each : current_.items()) {
+    const auto cells = current_.decode_all();
+    for (const auto& each : cells.items()) {
       const bool is_kept = keeps_own_counters && !each.id.starts_with(entry_counter_prefix);
       if (!each.contributions.empty() && !is_kept) overwrite_cell(each.id);
     }
@@ -238,7 +191,7 @@ class delta_builder {
   /// Returns true if the record needs the last-write-wins cell. A record without counters always
   /// has that cell, so that the record still exists when all of its sets are empty.
   bool has_lww_cell() const {
-    return !plan_.lww_fields.empty() || current_.find(lww_cell_id) != nullptr ||
+    return !plan_.lww_fields.empty() || current_.contains(lww_cell_id) ||
            std::ranges::none_of(plan_.merged_fields, [](const merge_plan::merged_field& each) {
              return each.kind == merge_kind::counter;
            });
@@ -251,9 +204,9 @@ class delta_builder {
 
   /// Returns the timestamps of the fields that the handler read. Sets has_unsplit_fields_.
   field_timestamps read_lww_cell() {
-    if (whole_record_ != nullptr) return {whole_record_->timestamp, {}};
-    const auto* cell = current_.find(lww_cell_id);
-    if (cell == nullptr) return {unset_field_timestamp, {}};
+    if (whole_record_) return {whole_record_->timestamp, {}};
+    const auto cell = current_.find(lww_cell_id);
+    if (!cell) return {unset_field_timestamp, {}};
 
     // The cell has a value for an annotated field only if it was written before the annotation.
     small_message_builder merged;
@@ -262,6 +215,36 @@ class delta_builder {
     for (const auto& each : plan_.merged_fields)
       has_unsplit_fields_ |= stored.has(each.field, capnp::HasMode::NON_DEFAULT);
     return timestamps;
+  }
+
+  /// Fills before_ and after_. Omits the elements that the handler has left alone, unless the
+  /// record is new or has unsplit values, because this write must then store such elements too.
+  void flatten(capnp::DynamicStruct::Reader before, capnp::DynamicStruct::Reader after) {
+    const bool is_edit = write_.before && !write_.replaces_record;
+    const bool is_unsplit = whole_record_ || has_unsplit_fields_ || write_.has_unsplit_counters;
+    const bool omits_unchanged = is_edit && !is_unsplit;
+    const auto edited_in_place =
+        omits_unchanged ? find_edits_in_place(plan_, *write_.before, *write_.after) : std::nullopt;
+
+    for (const auto& merged : plan_.merged_fields) {
+      // A list without cells reads as the default of its field, which need not be sorted.
+      if (merged.kind == merge_kind::counter || !omits_unchanged || !before.has(merged.field)) {
+        flatten_field(merged, before, before_);
+        flatten_field(merged, after, after_);
+        continue;
+      }
+
+      const auto old_list = before.get(merged.field).as<capnp::DynamicList>();
+      const auto new_list = after.get(merged.field).as<capnp::DynamicList>();
+      const auto difference = edited_in_place ? edited_in_place->difference_of(merged)
+                                              : compare_lists(merged, old_list, new_list);
+      for (const auto each : difference.before)
+        before_.push_back(flatten_element(merged, old_list[each]));
+      for (const auto each : difference.after)
+        after_.push_back(flatten_element(merged, new_list[each]));
+    }
+    sort_leaves(before_);
+    sort_leaves(after_);
   }
 
   /// Writes each leaf of after_ as a new value. Counters get a base instead of an increment.
@@ -304,17 +287,15 @@ class delta_builder {
 
     // Only the ordinal may follow the prefix. A longer id belongs to an entry with a longer key.
     const auto counters = std::string{entry_counter_prefix} + old.id;
-    const auto& cells = current_.items();
     for (const auto& prefix : {counters, fallback_id(counters)})
-      for (auto each = std::ranges::lower_bound(cells, prefix, {}, &cell::id);
-           each != cells.end() && each->id.starts_with(prefix); ++each)
-        if (each->id.size() == prefix.size() + sizeof(std::uint16_t)) overwrite_cell(each->id);
+      for (const auto id : current_.ids_below(prefix))
+        if (id.size() == prefix.size() + sizeof(std::uint16_t)) overwrite_cell(id);
   }
 
   /// Writes a counter field of the record itself.
   void update_counter(const leaf& old, const leaf& now) {
-    if (whole_record_ != nullptr || has_unsplit_fields_)
-      split_counter(now.id, old.number, default_of(now.rule->field));
+    if (whole_record_ || has_unsplit_fields_)
+      split_counter(now.id, old.number, default_of_counter(now.rule->field));
     // An increment of 0 makes a new record exist.
     if (old.number != now.number || !write_.before) increment(now.id, old.number, now.number);
   }
@@ -331,8 +312,7 @@ class delta_builder {
     // entry in order to count in it then overwrite nothing of each other.
     const bool is_changed =
         old != nullptr ? old->value != now.value : now.counters.empty() || !has_only_key(now);
-    const bool is_unsplit =
-        (whole_record_ != nullptr || has_unsplit_fields_) && stored_version(now.id) == nullptr;
+    const bool is_unsplit = (whole_record_ || has_unsplit_fields_) && !has_stored_version(now.id);
 
     // A change overwrites the cell. An element that is only to be kept alive gets a fallback, which
     // loses to any concurrent change.
@@ -350,7 +330,7 @@ class delta_builder {
     bool has_changes = false;
     for (std::size_t i = 0; i < now.counters.size(); ++i) {
       const auto id = entry_counter_id(now.id, now.rule->counters[i]);
-      const auto initial = default_of(now.rule->counters[i]);
+      const auto initial = default_of_counter(now.rule->counters[i]);
       if (old != nullptr) has_changes |= split_counter(id, old->counters[i], initial);
       const auto from = old != nullptr ? old->counters[i] : initial;
       if (from == now.counters[i]) continue;
@@ -365,32 +345,33 @@ class delta_builder {
   /// difference as its base, and every replica that splits the counter computes the same base.
   /// Returns false if the counter needs no base, or already has one.
   bool split_counter(const std::string& id, std::int64_t read, std::int64_t initial) {
-    if (stored_version(id) != nullptr) return false;
+    if (has_stored_version(id)) return false;
 
     // If the increments alone explain the value, no base is needed.
-    const auto* counter = is_reset(id) ? nullptr : current_.find(id);
-    if (read == (counter != nullptr ? counter->counter_value(initial) : initial)) return false;
-    const auto base = wrapping_sub(read, counter != nullptr ? counter->counter_value(0) : 0);
+    const auto counter = is_reset(id) ? std::nullopt : current_.find(id);
+    if (read == (counter ? counter->counter_value(initial) : initial)) return false;
+    const auto base = wrapping_sub(read, counter ? counter->counter_value(0) : 0);
     overwrite_cell(fallback_id(id)).value = retain(encode_counter_base(base));
     return true;
   }
 
   /// Records the step as an increment, or as an overwrite if the arithmetic would overflow.
   void increment(const std::string& id, std::int64_t from, std::int64_t to) {
-    const auto increment = current_.make_increment(write_.origin, id, from, to, dot_of_);
+    const auto stored = current_.select(std::span{&id, 1});
+    const auto increment = stored.make_increment(write_.origin, id, from, to, dot_of_);
     if (!increment) {
       overwrite_cell(id).value = retain(encode_counter_base(to));
       return;
     }
     auto& change = change_for(id);
     change.increment = increment;
-    if (const auto* counter = current_.find(id); counter != nullptr && !change.resets)
+    if (const auto* counter = stored.find(id); counter != nullptr && !change.resets)
       compact_counter(*counter, records_, change);
   }
 
-  /// Returns the version of the cell `id` that the handler has read, or null.
-  const sibling* stored_version(std::string_view id) const {
-    return whole_record_ != nullptr ? nullptr : current_.newest_version(id);
+  /// Returns true if the handler has read a version of the cell `id`.
+  bool has_stored_version(std::string_view id) const {
+    return !whole_record_ && current_.newest_version(id).has_value();
   }
 
   bool is_reset(std::string_view id) const {
@@ -401,14 +382,14 @@ class delta_builder {
   /// Resets the cell `id` and its fallback cell, as far as they exist.
   void clear_cell(const std::string& id) {
     for (const auto& each : {id, fallback_id(id)})
-      if (current_.find(each) != nullptr) overwrite_cell(each);
+      if (current_.contains(each)) overwrite_cell(each);
   }
 
   /// Returns the change for cell `id`, marked to reset the cell's current contents.
   cell_change& overwrite_cell(std::string_view id) {
     auto& change = change_for(id);
     if (!change.resets)
-      if (const auto* cell = current_.find(id))
+      if (const auto cell = current_.find(id))
         change.observed_totals = observed_totals_of(*cell, dot_of_);
     change.resets = true;
     return change;
@@ -425,10 +406,11 @@ class delta_builder {
 
   const merge_plan& plan_;
   const record_write& write_;
-  const cell_map& current_;
+  const stored_cells& current_;
   const record_store& records_;
   cell_map::tag_resolver dot_of_;
-  const sibling* whole_record_;  ///< Set if the handler has read a record that is stored whole.
+  /// Set if the handler has read a record that is stored whole.
+  std::optional<sibling> whole_record_;
   /// True if the last-write-wins cell holds the value of a counter, a set or a map.
   bool has_unsplit_fields_ = false;
   std::vector<leaf> before_;
@@ -437,70 +419,48 @@ class delta_builder {
   std::map<std::string, cell_change, std::less<>> changes_;  ///< By cell id.
 };
 
-// -- Reading: from the cells to a record
-
-/// Returns the cells whose ids start with `prefix`.
-std::span<const cell> cells_below(const cell_map& cells, std::string_view prefix) {
-  const auto begin = std::ranges::lower_bound(cells.items(), prefix, {}, &cell::id);
-  return {begin, std::find_if(begin, cells.items().end(),
-                              [&](const cell& each) { return !each.id.starts_with(prefix); })};
-}
-
-/// The id and the newest value of a set element or map entry.
-using stored_element = std::pair<std::string_view, std::string_view>;
-
-/// Returns the elements of the set or map with the cell id `field_id`, sorted by key.
-std::vector<stored_element> elements_of(const cell_map& cells, const std::string& field_id) {
-  std::vector<stored_element> elements;
-  // A cell can lack a value if a peer with a different schema incremented the cell.
-  for (const auto& each : cells_below(cells, field_id))
-    if (!each.siblings.empty()) elements.emplace_back(each.id, each.siblings.front().value);
-
-  // Add the elements that exist only as a fallback, and restore the order.
-  const auto own_count = std::ssize(elements);
-  for (const auto& each : cells_below(cells, fallback_id(field_id)))
-    if (const auto id = each.id.substr(fallback_prefix.size());
-        !each.siblings.empty() && cells.newest_version(id) == &each.siblings.front())
-      elements.emplace_back(id, each.siblings.front().value);
-  std::ranges::inplace_merge(elements, elements.begin() + own_count);
-  return elements;
-}
-
-/// Sets the field in `record`, unless no cell has data of that field.
-void materialize_field(const merge_plan::merged_field& merged, const cell_map& cells,
-                       capnp::DynamicStruct::Builder record) {
-  const auto materialize_counter = [&](const std::string& id, capnp::StructSchema::Field counter,
-                                       capnp::DynamicStruct::Builder owner) {
-    owner.set(counter, read_counter(cells, id, owner.asReader().get(counter).as<std::int64_t>()));
-  };
-  const auto field_id = cell_id(merged.field);
-  if (merged.kind == merge_kind::counter) {
-    materialize_counter(field_id, merged.field, record);
-    return;
-  }
-
-  // A set element is stored in the id of its cell, and a map entry in the value.
-  const auto elements = elements_of(cells, field_id);
-  if (elements.empty()) return;
-  auto list =
-      record.init(merged.field, static_cast<unsigned>(elements.size())).as<capnp::DynamicList>();
-  for (unsigned index = 0; index < elements.size(); ++index) {
-    const auto& [id, value] = elements[index];
-    if (merged.kind == merge_kind::set) {
-      set_element_from_key(list, index, std::string{id.substr(field_id.size())});
-      continue;
-    }
-    list.set(index, canonical_message{value}.as(merged.key->getContainingStruct()));
-    for (const auto& each : merged.counters)
-      materialize_counter(entry_counter_id(id, each), each, list[index].as<capnp::DynamicStruct>());
-  }
-}
-
 }  // namespace
 
 std::string cell_id(capnp::StructSchema::Field field) {
   const auto number = field.getIndex() + 1;  // The index stays stable when the schema gains fields.
   return {static_cast<char>(number >> 8), static_cast<char>(number)};
+}
+
+std::string key_of_element(const merge_plan::merged_field& merged,
+                           const capnp::DynamicValue::Reader& element) {
+  if (merged.kind == merge_kind::set) return encode_element_key(element);
+  return encode_element_key(element.as<capnp::DynamicStruct>().get(*merged.key));
+}
+
+std::string entry_counter_id(std::string_view entry_id, capnp::StructSchema::Field counter) {
+  const auto ordinal = counter.getProto().getOrdinal().getExplicit();
+  return std::string{entry_counter_prefix}.append(entry_id) + static_cast<char>(ordinal >> 8) +
+         static_cast<char>(ordinal);
+}
+
+void set_element_from_key(capnp::DynamicList::Builder list, unsigned index,
+                          const std::string& key) {
+  const auto type = list.getSchema().getElementType();
+  if (type.isText()) {
+    list.set(index, capnp::Text::Reader{key.c_str(), key.size()});
+    return;
+  }
+  if (type.isData()) {
+    list.set(index, capnp::Data::Reader{reinterpret_cast<const kj::byte*>(key.data()), key.size()});
+    return;
+  }
+
+  std::uint64_t number = 0;
+  for (const char each : key) number = number << 8 | static_cast<unsigned char>(each);
+  const bool is_unsigned = type.isUInt64() || type.isUInt32() || type.isUInt16() || type.isUInt8();
+  if (is_unsigned)
+    list.set(index, number);
+  else
+    list.set(index, static_cast<std::int64_t>(number ^ element_sign_bit));
+}
+
+std::int64_t default_of_counter(capnp::StructSchema::Field counter) {
+  return counter.getProto().getSlot().getDefaultValue().getInt64();
 }
 
 std::int64_t decode_counter_base(std::string_view value) {
@@ -511,27 +471,11 @@ record_message::record_message(std::optional<std::string_view> bytes)
     : reader_(as_words(bytes ? *bytes : empty_record()), record_reader_options()) {}
 
 std::string encode_delta(const merge_plan& plan, const record_write& update,
-                         const cell_map& current, const record_store& records) {
+                         const stored_cells& current, const record_store& records) {
   delta_builder builder{plan, update, current, records};
   std::string bytes;
   builder.build().encode(bytes);
   return bytes;
-}
-
-std::string materialize(const merge_plan& plan, const cell_map& record_cells) {
-  // A record that is stored whole only needs its increments. The copy aligns the bytes.
-  const auto* whole = record_cells.find(whole_record_cell_id);
-  if (whole != nullptr && !whole->siblings.empty())
-    return apply_contributions(plan, std::string{whole->siblings.front().value}, record_cells);
-
-  // Otherwise start with the last-write-wins fields, and add the counters, sets and maps.
-  small_message_builder builder;
-  const auto* lww_cell = record_cells.find(lww_cell_id);
-  (void)merge_lww_fields(plan, lww_cell == nullptr ? std::vector<sibling>{} : lww_cell->siblings,
-                         builder);
-  auto root = builder.getRoot<capnp::DynamicStruct>(plan.type);
-  for (const auto& merged : plan.merged_fields) materialize_field(merged, record_cells, root);
-  return to_bytes(builder);
 }
 
 }  // namespace understudy::crdt

@@ -1,8 +1,8 @@
 #pragma once
-/// Splits a Cap'n Proto record into CRDT cells (independently merged parts), and rebuilds the
-/// record from the cells. The merge_plan of the record's type says which fields are counters, sets
-/// or maps. This module does not decide which versions survive (see records.hpp) or which
-/// concurrent version wins (see sibling_store.hpp).
+/// Splits a Cap'n Proto record into CRDT cells (independently merged parts), from which
+/// materialize.hpp rebuilds the record. The merge_plan of the record's type says which fields are
+/// counters, sets or maps. This module does not decide which versions survive (see records.hpp) or
+/// which concurrent version wins (see sibling_store.hpp).
 ///
 /// Request handlers are unaware of CRDTs. The codec derives the CRDT operations by comparing the
 /// record that a handler read with the record that the handler wrote. For example, a counter that
@@ -34,6 +34,7 @@
 #include "actors/replication/multi_writer/crdt/merge_plan.hpp"
 #include "actors/replication/multi_writer/crdt/records.hpp"
 
+#include <capnp/any.h>
 #include <capnp/dynamic.h>
 #include <capnp/serialize.h>
 
@@ -52,12 +53,25 @@ struct record_write {
   std::optional<std::string_view> after;
   /// True if the handler overwrote the whole record, so that `after` is not derived from `before`.
   bool replaces_record = false;
+  /// True if an entry of a map in `before` may have an unsplit counter. False spares the entries
+  /// that the handler has left alone a lookup of their counters.
+  bool has_unsplit_counters = true;
 };
 
 /// Returns the id of a field's cell. The cell id of a set element or map entry is this id followed
 /// by the element's key.
 std::string cell_id(capnp::StructSchema::Field field);
 
+/// Returns the encoded key of an element of the set or map `merged`. Byte order equals key order.
+std::string key_of_element(const merge_plan::merged_field& merged,
+                           const capnp::DynamicValue::Reader& element);
+/// Returns the id of the cell of `counter` in the map entry whose cell is `entry_id`.
+std::string entry_counter_id(std::string_view entry_id, capnp::StructSchema::Field counter);
+/// Stores the set element whose cell id ends with `key` in `list` at `index`.
+void set_element_from_key(capnp::DynamicList::Builder list, unsigned index, const std::string& key);
+
+/// Returns the value that the schema gives an Int64 counter which nobody has set.
+std::int64_t default_of_counter(capnp::StructSchema::Field counter);
 /// Returns the number in a version of a counter cell, to which the increments are added.
 std::int64_t decode_counter_base(std::string_view value);
 
@@ -69,6 +83,7 @@ class record_message {
   capnp::DynamicStruct::Reader as(capnp::StructSchema type) {
     return reader_.getRoot<capnp::DynamicStruct>(type);
   }
+  capnp::AnyStruct::Reader root() { return reader_.getRoot<capnp::AnyStruct>(); }
 
  private:
   capnp::FlatArrayMessageReader reader_;
@@ -77,10 +92,6 @@ class record_message {
 /// Returns the encoded cell_delta for a write. `current` holds the record's cells before the write.
 /// The records in `update` must be serialized Cap'n Proto messages, 8-byte aligned.
 std::string encode_delta(const merge_plan& plan, const record_write& update,
-                         const cell_map& current, const record_store& records);
-
-/// Assembles the record that handlers read from the record's cells. The siblings of each cell must
-/// be sorted newest first.
-std::string materialize(const merge_plan& plan, const cell_map& record_cells);
+                         const stored_cells& current, const record_store& records);
 
 }  // namespace understudy::crdt

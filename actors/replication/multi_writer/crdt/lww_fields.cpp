@@ -6,6 +6,7 @@
 
 #include <capnp/any.h>
 
+#include <algorithm>
 #include <cstring>
 
 // Encoding of the last-write-wins cell: the fallback timestamp for unlisted fields, the count of
@@ -46,6 +47,13 @@ std::string encode_single_field(const merge_plan& plan, field schema_field,
   auto root = builder.initRoot<capnp::DynamicStruct>(plan.type);
   copy_field(schema_field, from, root);
   return canonical_bytes(root.asReader());
+}
+
+/// Returns true if the record's pointer with the number `index` leads to a set or a map.
+bool is_merged_list(const merge_plan& plan, unsigned index) {
+  return std::ranges::any_of(plan.merged_fields, [index](const merge_plan::merged_field& each) {
+    return each.kind != merge_kind::counter && each.field.getProto().getSlot().getOffset() == index;
+  });
 }
 
 /// Decodes the field timestamps at the front of `bytes`, and advances `bytes` past the timestamps.
@@ -109,8 +117,19 @@ field_timestamps merge_lww_fields(const merge_plan& plan, const std::vector<sibl
 }
 
 std::string lww_bytes(const merge_plan& plan, capnp::DynamicStruct::Reader record) {
+  // Copy the struct without its sets and maps, which may be large. The copy needs no schema, so it
+  // keeps the fields of a newer one.
+  const auto source = record.as<capnp::AnyStruct>();
+  const auto data = source.getDataSection();
+  const auto pointers = source.getPointerSection();
   small_message_builder copy;
-  copy.setRoot(record);
+  auto rest = copy.getRoot<capnp::AnyPointer>().initAsAnyStruct(
+      static_cast<std::uint16_t>(data.size() / sizeof(capnp::word)),
+      static_cast<std::uint16_t>(pointers.size()));
+  std::ranges::copy(data, rest.getDataSection().begin());
+  for (unsigned index = 0; index < pointers.size(); ++index)
+    if (!is_merged_list(plan, index)) rest.getPointerSection()[index].set(pointers[index]);
+
   auto root = copy.getRoot<capnp::DynamicStruct>(plan.type);
   for (const auto& each : plan.merged_fields) root.clear(each.field);
   return canonical_bytes(root.asReader());

@@ -92,6 +92,8 @@ class record_store {
   cell_map cells_of(std::string_view key) const { return siblings_.read_cells(key); }
   /// See sibling_store::open_cells().
   stored_cells open_cells(std::string_view key) const { return siblings_.open_cells(key); }
+  /// Returns the cache of the records that were assembled from their cells. See materialize.hpp.
+  record_cache& cache() const { return siblings_.cache(); }
   cell_map::tag_resolver tag_resolver() const {
     return [this](std::uint64_t tag) { return siblings_.dot_of(tag); };
   }

@@ -12,6 +12,7 @@
 #include <understudy/service.hpp>
 
 #include "actors/replication/multi_writer/crdt/crdt_codec.hpp"
+#include "actors/replication/multi_writer/crdt/materialize.hpp"
 #include "actors/replication/multi_writer/crdt/single_value_record.hpp"
 
 #include <fmt/format.h>
@@ -25,8 +26,8 @@ namespace {
 /// Returns an 8-byte aligned copy of `bytes`, because handlers require the same alignment as for
 /// stored records.
 record_bytes aligned_copy(const std::string& bytes) {
-  auto buffer = std::make_unique<char[]>(std::max<std::size_t>(bytes.size(), 1));
-  std::ranges::copy(bytes, buffer.get());
+  auto buffer = std::make_unique_for_overwrite<char[]>(std::max<std::size_t>(bytes.size(), 1));
+  bytes.copy(buffer.get(), bytes.size());
   return {std::move(buffer), bytes.size()};
 }
 
@@ -79,8 +80,9 @@ request_view::resolved_record request_view::resolve_cells(std::string_view key) 
         "restore the annotations"};
 
   // The record is either assembled from its fields, or is one value with increments and renewals.
+  // The caller gets a copy, because the next read may evict the assembled record from the cache.
   if (plan->uses_cells)
-    return {aligned_copy(materialize(*plan, records_.cells_of(key))),
+    return {aligned_copy(read_materialized(*plan, records_, key)->bytes),
             {.id = {}, .saw_all_siblings = true}};
   const single_value_record record{*plan, records_, key, now_ms()};
   if (record.is_deleted()) return {std::nullopt, {}};
@@ -354,11 +356,18 @@ std::optional<std::string> request_view::make_delta(const request_changes::value
   }
 
   // A record of cells always needs a delta: the difference between what the handler read and wrote.
-  const auto before = is_update ? resolve(buffered.key) : resolved_record{std::nullopt, {}};
   record_write write{entry_id.origin, std::nullopt, std::nullopt, buffered.overwrites};
-  if (before.value) write.before = *before.value;
+  const auto found = records_.get(buffered.key);
+  materialized_ptr assembled;
+  if (is_update && found.form == record_form::cells) {
+    assembled = read_materialized(*plan, records_, buffered.key);
+    write.before = assembled->bytes;
+    write.has_unsplit_counters = assembled->has_unsplit_counters;
+  } else if (is_update && found.value) {
+    write.before = *found.value;  // The newest version of a record that is still stored whole.
+  }
   if (is_put) write.after = buffered.value;
-  return encode_delta(*plan, write, records_.cells_of(buffered.key), records_);
+  return encode_delta(*plan, write, records_.open_cells(buffered.key), records_);
 }
 
 }  // namespace understudy::crdt

@@ -16,6 +16,7 @@
 
 #include "actors/replication/multi_writer/crdt/absent_revisions.hpp"
 #include "actors/replication/multi_writer/crdt/cells.hpp"
+#include "actors/replication/multi_writer/crdt/record_cache.hpp"
 #include "actors/replication/multi_writer/crdt/stored_cells.hpp"
 #include "runtime/storage/state/state.hpp"
 
@@ -85,6 +86,8 @@ class sibling_store {
   void clear();
   /// Returns the revisions of absent keys. This store reports every erased record to the table.
   absent_revisions& absent_keys() const { return absent_keys_; }
+  /// Returns the cache of assembled records. This store frees the copy of each erased record.
+  record_cache& cache() const { return cache_; }
 
   std::uint64_t size() const { return state_->size(); }
   std::uint64_t bytes() const { return state_->bytes(); }
@@ -128,6 +131,7 @@ class sibling_store {
 
   std::unique_ptr<state> state_;
   mutable absent_revisions absent_keys_;  ///< Mutable because a lookup changes no record.
+  mutable record_cache cache_;            ///< Mutable for the same reason.
   std::vector<writer> writers_;
   std::vector<std::uint16_t> free_indexes_;  ///< Unused indexes of writers_.
   /// The writer index that make_tag() used last. Consecutive entries usually share an origin.

@@ -51,11 +51,16 @@ class stored_cells::writer {
 
   /// Adds the cells at the positions [begin, end) of `source`, without decoding them.
   void copy(const stored_cells& source, std::size_t begin, std::size_t end) {
-    const auto old_start = source.offset_at(begin);
-    const auto new_start = out_.size() - first_cell_;
-    for (auto position = begin; position < end; ++position)
-      offsets_.push_back(
-          static_cast<cell_offset>(source.offset_at(position) - old_start + new_start));
+    if (begin == end) return;
+    const auto first = offsets_.size();
+    offsets_.resize(first + end - begin);
+    std::memcpy(&offsets_[first], source.index_.data() + begin * sizeof(cell_offset),
+                (end - begin) * sizeof(cell_offset));
+
+    // The cells all move by the same distance. If they move to the front, the sums wrap around.
+    const auto shift = static_cast<cell_offset>(out_.size() - first_cell_ - offsets_[first]);
+    if (shift != 0)
+      for (auto& offset : std::span{offsets_}.subspan(first)) offset += shift;
     out_.append(source.bytes_at(begin, end - begin));
   }
 

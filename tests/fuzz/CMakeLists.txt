@@ -87,6 +87,7 @@ fuzz_target(crdt
                     actors/replication/multi_writer/crdt/records.cpp actors/replication/multi_writer/crdt/version_vector.cpp
                     actors/replication/multi_writer/crdt/counters/reset_log.cpp actors/replication/multi_writer/crdt/absent_revisions.cpp
                     actors/replication/multi_writer/crdt/stored_cells.cpp actors/replication/multi_writer/crdt/record_cache.cpp
+                    runtime/storage/state/prefix_index.cpp
                     runtime/storage/state/memory_state.cpp runtime/storage/state/slot_table.cpp
                     runtime/storage/state/record_heap.cpp runtime/storage/state/slot_tree.cpp
                     runtime/storage/state/keyed_hash.cpp runtime/core/records/key_hash.cpp

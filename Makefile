@@ -28,6 +28,8 @@ CHAT_PACKAGES = libjwt-dev
 EMBEDDED_PACKAGES = libcpp-httplib-dev
 TEST_PACKAGES = $(RUN_PACKAGES) $(BALANCE_PACKAGES) $(CHAT_PACKAGES) $(EMBEDDED_PACKAGES) \
   libgtest-dev libgmock-dev libhiredis-dev libpq-dev bind9-dnsutils curl iproute2 openssl python3 redis-server
+# The benchmarks do not compile without these.
+PEER_PACKAGES = libsqlite3-dev rapidjson-dev
 LINT_PACKAGES = clang-tidy flake8 git mypy
 # Debian 12 ships promtool in the package of the Prometheus server. Later releases have a separate package.
 SYSTEM_TEST_PACKAGES = $(TEST_PACKAGES) $(LINT_PACKAGES) chromium chromium-driver clang clang-format doxygen haproxy iputils-ping libcap2-bin \
@@ -238,7 +240,8 @@ mutants:
 
 benchmarks:
 	@$(MAKE) -s configured BUILD_TYPE=Release
-	@cmake/install-packages.sh wrk valgrind python3-matplotlib etcd-server erlang-base libgrpc++-dev libprotobuf-dev protobuf-compiler-grpc
+	@cmake/install-packages.sh $(PEER_PACKAGES) wrk valgrind python3-matplotlib etcd-server erlang-base libgrpc++-dev libprotobuf-dev \
+	  protobuf-compiler-grpc
 	@cmake -S . -B $(RELEASE_BUILD) -DUNDERSTUDY_BENCHMARKS=ON >/dev/null
 	@cmake --build $(RELEASE_BUILD) -j $(JOBS) --target benchmarks
 
@@ -253,7 +256,7 @@ format:
 # Lints the files that are new since release 0.1.0 (.ci/lint.py). Compiles nothing: the build directory only supplies the compiler's
 # options and the generated headers. It is a directory of its own, because it also covers the benchmarks.
 tidy:
-	@cmake/install-packages.sh $(TEST_PACKAGES) $(LINT_PACKAGES)
+	@cmake/install-packages.sh $(TEST_PACKAGES) $(PEER_PACKAGES) $(LINT_PACKAGES)
 	@cmake -S . -B $(BUILD)-tidy -G Ninja -DUNDERSTUDY_BENCHMARKS=ON >/dev/null
 	@ninja -C $(BUILD)-tidy -t targets all | grep -oE '^[a-zA-Z0-9_/.-]+\.capnp\.h' | grep -v '^/' | sort -u | xargs ninja -C $(BUILD)-tidy --quiet
 	@.ci/lint.py $(BUILD)-tidy --jobs $(JOBS)

@@ -153,6 +153,10 @@ def counts():
     subprocess.run([HERE / "calls/counts.py", *programs], check=True)
 
 
+def features():
+    subprocess.run([HERE / "features/measure.py", options.build, "--rounds", str(options.rounds)], check=True)
+
+
 # -- Entities --
 
 
@@ -389,8 +393,8 @@ def resources():
     print_table("partitions of an idle node", {count: functools.partial(measure_idle, count) for count in (1, 1000)})
 
 
-SECTIONS = {each.__name__: each for each in (failover, stores, patterns, costs, counts, entities, keyed_calls, scaling, messages, parallel,
-                                             connections, actors, plot, resources)}
+SECTIONS = {each.__name__: each for each in (failover, stores, patterns, costs, counts, features, entities, keyed_calls, scaling, messages,
+                                             parallel, connections, actors, plot, resources)}
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 path = lambda text: pathlib.Path(text).resolve()

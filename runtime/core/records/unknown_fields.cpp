@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
+#include <cstring>
 
 namespace understudy {
 
@@ -33,6 +34,29 @@ bool is_default_value(capnp::AnyPointer::Reader pointer) {
   const bool is_empty_text = list.getElementSize() == capnp::ElementSize::BYTE &&
                              list.size() == 1 && list.getRawBytes()[0] == 0;
   return list.size() == 0 || is_empty_text;
+}
+
+/// Returns true if the structs of `list` have only known pointers, and set only known bits. Reads
+/// the list as the array of words that it is, which is several times as fast as opening each
+/// struct.
+bool has_only_known_bits(const compiled_struct& layout,
+                         capnp::List<capnp::AnyStruct>::Reader list) {
+  if (list.size() == 0) return true;
+  const auto data = list[0].getDataSection();
+  const auto pointer_count = list[0].getPointerSection().size();
+  for (unsigned i = 0; i < pointer_count; ++i)
+    if (!layout.known.has_pointer(i)) return false;
+
+  const auto stride = data.size() + pointer_count * sizeof(capnp::word);
+  for (std::size_t offset = 0; offset < data.size(); offset += sizeof(capnp::word)) {
+    const auto unused = ~layout.known.mask_of_word(offset / sizeof(capnp::word));
+    for (std::size_t i = 0; i < list.size() && unused != 0; ++i) {
+      std::uint64_t word = 0;
+      std::memcpy(&word, data.begin() + i * stride + offset, sizeof(word));
+      if ((word & unused) != 0) return false;
+    }
+  }
+  return true;
 }
 
 /// Checks one value. Each check returns false after storing the description of a fault.
@@ -129,10 +153,12 @@ class layout_checker {
     auto list = pointer.getAs<capnp::AnyList>();
     const auto size = list.getElementSize();
     if (size == capnp::ElementSize::BIT || size == capnp::ElementSize::VOID) return true;
-    const bool has_structs = size == capnp::ElementSize::INLINE_COMPOSITE;
-    if (!has_structs && !has_values_to_check(*field.target)) return true;
+    const bool has_values = has_values_to_check(*field.target);
+    if (size != capnp::ElementSize::INLINE_COMPOSITE && !has_values) return true;
 
-    for (const auto element : list.as<capnp::List<capnp::AnyStruct>>())
+    const auto elements = list.as<capnp::List<capnp::AnyStruct>>();
+    if (!has_values && has_only_known_bits(*field.target, elements)) return true;
+    for (const auto element : elements)
       if (!check_struct(*field.target, element)) return false;
     return true;
   }

@@ -123,3 +123,26 @@ struct ShipDue { row @0 :Ship; }
 struct SetMonitor { id @0 :UInt64; }
 struct CancelMonitor { id @0 :UInt64; }
 struct Register { id @0 :UInt64; }
+
+# See large_data_drill.hpp.
+struct Catalog {
+  touches @0 :Int64 $Merge.counter;
+  title @1 :Text $Merge.newest;
+  names @2 :List(Text) $Merge.set;
+  entries @3 :List(Entry) $Merge.map("id");
+
+  struct Entry { id @0 :UInt32; votes @1 :Int64 $Merge.counter; label @2 :Text $Merge.newest; }
+}
+struct Revise {
+  action @0 :Action;
+  number @1 :UInt32;
+  text @2 :Text;
+
+  enum Action { touch @0; vote @1; relabel @2; addName @3; removeName @4; retitle @5; fill @6; }
+}
+struct Browse {}
+struct Extend { count @0 :UInt32; kept @1 :UInt32; }
+struct Follow { cursor @0 :Text; looksForGap @1 :Bool; }
+struct Followed { cursor @0 :Text; hasGap @1 :Bool; values @2 :List(Int64); }
+struct Sweep { cursor @0 :UInt32; }
+struct Swept { cursor @0 :UInt32; sum @1 :Int64; }

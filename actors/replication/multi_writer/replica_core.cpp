@@ -294,7 +294,7 @@ bool replica_core::try_start_serving(const peer_table::summary& peers) {
     log.mark_initialized(self_.node().id, [this] { notify(); });
   }
   if (next != replica_admission::serve) return false;
-  if (!open_->feed.check_received_keys() || open_->feed.awaits_key_samples()) return false;
+  if (!open_->feed.check_received_keys()) return false;
   enter(replica_phase::serving);
   log_event(self_.node().name + " is serving requests for " + name_);
   return true;

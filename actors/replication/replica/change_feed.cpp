@@ -145,24 +145,8 @@ bool change_feed::check_received_keys() {
   const auto next = check_chunk(/*cursor=*/0);
   if (!next) return false;
   key_check_anchor_ = std::make_shared<change_feed*>(this);
-  if (const auto& samples = node_->key_checks.at(service_).samples)
-    samples->passed.insert(partition_.index);
   if (*next != 0) check_keys_from(*next);
   return true;
-}
-
-bool change_feed::awaits_key_samples() const {
-  const auto check = node_->key_checks.find(service_);
-  if (check == node_->key_checks.end()) return false;
-  const auto& samples = check->second.samples;
-  if (!samples || samples->is_complete) return false;
-
-  const auto view = node_->view();
-  for (std::uint32_t i = 0; i < partition_.count; ++i)
-    if (!samples->passed.contains(i) && view->assignment_of(service_, i).has_replica(node_->id))
-      return true;
-  samples->is_complete = true;
-  return false;
 }
 
 /// Returns the cursor of the next chunk, or nullopt if a key has failed.
@@ -172,7 +156,7 @@ std::optional<std::uint32_t> change_feed::check_chunk(std::uint32_t cursor) {
   scan_budget budget;
   budget.skip_values();
   const auto next = records_->scan(cursor, budget, [&](std::string_view key, std::string_view) {
-    if (problem.empty()) problem = check.problem_of(partition_, key);
+    if (problem.empty()) problem = check(partition_, key);
   });
   if (problem.empty()) return next;
   post(node_->registry->find(data_directory_monitor_key()), key_check_failed{problem});

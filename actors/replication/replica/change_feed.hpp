@@ -61,9 +61,6 @@ class change_feed {
   /// sample because the order is that of the hashes, and the others follow in the background.
   /// @returns false if the sample has failed.
   bool check_received_keys();
-  /// Returns true until check_received_keys() has passed at all local replicas of the service. A
-  /// changed partition_by() may meanwhile look here for a key that another partition stores.
-  bool awaits_key_samples() const;
 
   /// Pins the current records as the content of `snapshot`, and cancels an earlier export. The
   /// export ends when its last owner releases it. Requires that the feed is not suspended.

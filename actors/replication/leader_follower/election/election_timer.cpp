@@ -125,19 +125,17 @@ bool is_leader_alive(follower_actor* self, node_id requester) {
   return self->now() - last_sign_of_life(self) < leader_timeout(self);
 }
 
-/// Besides a replica that may not vote, four kinds never campaign:
+/// Besides a replica that may not vote, three kinds never campaign:
 /// - A witness, which has no records.
 /// - A replica that lacks the entries that make its snapshot consistent. It has no usable records,
 ///   but could win if the other disks were rolled back.
 /// - A learner or a non-member. Such a replica still grants votes, because it may not have received
 ///   the entry that made it a voter (Raft thesis, 4.1).
-/// - A replica that has caught up while its node has yet to check the keys of other partitions.
 bool can_campaign(follower_actor* self) {
   const auto& store = self->store();
   const bool has_usable_records =
       !store.recovery.witness && store.log->last_index() >= store.consistent_index;
-  const bool may_hide_records = store.catch_up.is_caught_up() && store.feed->awaits_key_samples();
-  return store.recovery.can_vote() && has_usable_records && !may_hide_records &&
+  return store.recovery.can_vote() && has_usable_records &&
          store.configurations.can_campaign(self->node().id, store.commit) &&
          !awaits_kept_replica(self->group(), store, self->node().id);
 }

@@ -269,7 +269,7 @@ bool try_enqueue(role_base* self, pending_reads& reads, const frame& f, const se
   const bool may_serve = from.node == self->node().id
                              ? batch.getReads() != message::ReadMode::LEADER
                              : batch.getReads() == message::ReadMode::LOCAL;
-  if (!may_serve || self->store().feed->awaits_key_samples()) return false;
+  if (!may_serve) return false;
 
   const auto now = self->now();
   pending_reads::pending_read read{f, from, policy_of(batch), now,

@@ -167,7 +167,9 @@ std::string node_environment::find_full_service_behind(std::string_view sender,
   const auto& backlogs = host_.node().observed->backlogs;
   if (!backlogs.is_any_full()) return {};
   const auto origin = origin_id(owner_.name(), sender, service, receiver);
-  return backlogs.find_full_service_behind(service, origin_name(origin));
+  auto full = backlogs.find_full_service_behind(service, origin_name(origin));
+  if (!full.empty()) return full;
+  return backlogs.find_full_service_behind(service, origin_name(sender_of_origin(origin)));
 }
 
 bool node_environment::admits_request(const std::string& entity) const {

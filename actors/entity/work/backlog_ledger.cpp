@@ -7,6 +7,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace understudy::entities {
 
 namespace {
@@ -55,7 +57,14 @@ std::uint64_t backlog_overhead_bytes(const hidden_key& key, std::string_view ent
 
 std::uint64_t origin_id(std::string_view from_service, std::string_view sender,
                         std::string_view to_service, std::string_view receiver) {
-  return key_hash(fmt::format("{}/{}{}/{}", from_service, sender, to_service, receiver));
+  const auto from = key_hash(fmt::format("{}/{}", from_service, sender));
+  const auto to = key_hash(fmt::format("{}/{}", to_service, receiver));
+  // The upper half names the sender. The lowest bit tells a pair from its sender alone.
+  return sender_of_origin(from) | to >> 32 | 1;
+}
+
+std::uint64_t sender_of_origin(std::uint64_t origin) {
+  return origin >> 32 << 32;
 }
 
 std::uint64_t origin_of(message::StoredMessage::Reader sent) {
@@ -89,22 +98,28 @@ void backlog_ledger::update(std::uint32_t partition, const hidden_key& key,
   // The entity is the one that lives in this partition.
   const bool has_arrived = key.section == section::aside || key.section == section::dead;
   const auto entity = owner_at(has_arrived ? deciding_entity(*work) : work->getSender());
-  const auto origin = work->getOrigin() != 0 ? origin_name(work->getOrigin()) : std::string{};
-  const bool counts_for_entity = origin.empty() || is_small(origin);
-  const charge added{.destination = hash_(destination),
-                     .entity = counts_for_entity ? hash_(entity) : 0,
-                     .origin = origin.empty() ? 0 : hash_(origin),
-                     .bytes = value->size() + backlog_overhead_bytes(key, entity)};
+  std::vector<std::string> holders;
+  if (const auto origin = work->getOrigin(); origin != 0)
+    holders = {origin_name(origin), origin_name(sender_of_origin(origin))};
+  holders.push_back(entity);
+  const auto first_large =
+      std::find_if(holders.begin(), holders.end() - 1,
+                   [this](const std::string& each) { return !is_small(each); });
+  holders.erase(first_large + 1, holders.end());
+
+  charge added{.destination = hash_(destination),
+               .bytes = value->size() + backlog_overhead_bytes(key, entity)};
+  for (std::size_t i = 0; i < holders.size(); ++i) {
+    added.holders[i] = hash_(holders[i]);
+    by_entity_[added.holders[i]] += added.bytes;
+  }
   charges.emplace(id, added);
   by_destination_[added.destination] += added.bytes;
-  if (added.entity != 0) by_entity_[added.entity] += added.bytes;
-  if (added.origin != 0) by_entity_[added.origin] += added.bytes;
   by_partition_[partition] += added.bytes;
   bytes_ += added.bytes;
 
   if (bytes_ < large_backlog_bytes) return;
-  note_if_large(entity);
-  if (added.origin != 0) note_if_large(origin);
+  for (const auto& each : holders) note_if_large(each);
 }
 
 bool backlog_ledger::is_small(std::string_view holder) const {
@@ -139,8 +154,8 @@ void backlog_ledger::refund(std::uint32_t partition, const charge& ended) {
     if (total == 0) held.erase(name);
   };
   subtract(by_destination_, ended.destination);
-  if (ended.entity != 0) subtract(by_entity_, ended.entity);
-  if (ended.origin != 0) subtract(by_entity_, ended.origin);
+  for (const auto holder : ended.holders)
+    if (holder != 0) subtract(by_entity_, holder);
   by_partition_[partition] -= ended.bytes;
   bytes_ -= ended.bytes;
 }

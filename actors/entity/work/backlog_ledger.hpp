@@ -11,9 +11,9 @@
 /// | any other dead letter | `dead_letter_destination` | the receiver |
 ///
 /// The handlers of messages are never refused, so a record also counts for its *origin*: the sender
-/// and the receiver of the first message in the chain that has led to it. Once an origin holds
-/// much, its records count for it alone, so that it cannot use up the room of an entity that others
-/// share.
+/// and the receiver of the first message in the chain that has led to it. It also counts for that
+/// sender with all its receivers, and then for the entity. The first of the three that holds much
+/// takes the blame alone, so that it cannot use up the room of one that others share.
 ///
 /// Timers do not count. Like rows, they are data that an entity keeps on purpose.
 
@@ -21,6 +21,7 @@
 #include "runtime/service/hidden_keys.hpp"
 #include "runtime/storage/state/keyed_hash.hpp"
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <set>
@@ -40,6 +41,8 @@ inline constexpr std::string_view dead_letter_destination = "dead letters";
 /// Returns the id of the origin with the given services and owner_name()s.
 std::uint64_t origin_id(std::string_view from_service, std::string_view sender,
                         std::string_view to_service, std::string_view receiver);
+/// Returns the id of all origins that have the same sender as `origin`.
+std::uint64_t sender_of_origin(std::uint64_t origin);
 /// Returns the origin_id() of the first message in the chain that has led to the message `sent`.
 std::uint64_t origin_of(message::StoredMessage::Reader sent);
 /// Returns the name under which the ledger counts an origin. It differs from each owner_name().
@@ -70,8 +73,7 @@ class backlog_ledger {
   /// What one record has added. The commit hook does not report the value of an erased record.
   struct charge {
     std::uint64_t destination = 0;
-    std::uint64_t entity = 0;  ///< 0 if the record counts for its origin alone.
-    std::uint64_t origin = 0;  ///< 0 unless the handler of a message has sent the record.
+    std::array<std::uint64_t, 3> holders = {};  ///< Those for which the record counts, and then 0.
     std::uint64_t bytes = 0;
   };
   /// Bytes by the hash of a name, which takes less memory than the name. Has no entry of 0.

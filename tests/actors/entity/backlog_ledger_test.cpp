@@ -52,8 +52,22 @@ TEST(BacklogLedger, BlamesASharedEntityOnlyIfNoOriginStandsOut) {
   EXPECT_EQ(of_one.usage("", origin_name(7)).of_entity, of_one.bytes());
   EXPECT_LT(of_one.usage("", exporter).of_entity, of_one.bytes() / 10);
 
-  const auto of_many = exports_of([](int i) { return i + 1; });
+  const auto of_many =
+      exports_of([](int i) { return origin_id("shop", std::to_string(i), "shop", "order"); });
   EXPECT_GT(of_many.usage("", exporter).of_entity, of_many.bytes() / 10 * 9);
+}
+
+TEST(BacklogLedger, BlamesASenderThatHasANewReceiverEachTime) {
+  const auto origin_of_row = [](int i) {
+    return origin_id("shop", "hot", "shop", std::to_string(i));
+  };
+  const auto sender = origin_name(sender_of_origin(origin_of_row(0)));
+  const auto spread = exports_of(origin_of_row);
+  EXPECT_GT(spread.usage("", sender).of_entity, spread.bytes() / 10 * 9);
+  EXPECT_LT(spread.usage("", owner_name("exporter", "shared")).of_entity, spread.bytes() / 10);
+
+  const auto stuck = exports_of([&](int) { return origin_of_row(0); });
+  EXPECT_LT(stuck.usage("", sender).of_entity, stuck.bytes() / 10);
 }
 
 TEST(BacklogLedger, TellsTheReceiversOfOneGatewayApart) {

@@ -160,7 +160,8 @@ caf::actor spawn_multi_writer(caf::actor_system& system, const node_ptr& node,
       .plans = merge_plans_of(definition, settings.conflicts, name_merges(*node, definition)),
       .directory = log_directory_of(traits.directory(definition.name()), partition),
       .on_commit = environment.on_commit,
-      .move_budget = environment.move_budget};
+      .move_budget = environment.move_budget,
+      .record_cache = environment.record_cache};
 
   // The other replicas may have data that an empty replica lacks if the group is older than this
   // directory, or if a move has added this replica.

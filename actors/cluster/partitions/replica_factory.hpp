@@ -8,6 +8,7 @@
 #include <understudy/service.hpp>
 
 #include "actors/replication/multi_writer/crdt/merge_plan.hpp"
+#include "actors/replication/multi_writer/crdt/record_cache.hpp"
 #include "actors/replication/replica/replica_limits.hpp"
 #include "runtime/node/node_actor.hpp"
 #include "runtime/storage/state/state_engine.hpp"
@@ -34,6 +35,7 @@ struct replica_environment {
   engine_ptr rocks = {};  ///< The RocksDB engine. Null if no service uses RocksDB.
   commit_hook on_commit = {};
   limits_adjuster adjust_limits = {};
+  std::shared_ptr<crdt::record_cache> record_cache = std::make_shared<crdt::record_cache>();
 };
 
 /// Returns the settings of the service `name`, or the defaults if `config` does not list the

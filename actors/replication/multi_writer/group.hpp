@@ -6,6 +6,7 @@
 #include <understudy/service.hpp>
 
 #include "actors/replication/multi_writer/crdt/merge_plan.hpp"
+#include "actors/replication/multi_writer/crdt/record_cache.hpp"
 #include "actors/replication/replica/replica_limits.hpp"
 #include "actors/replication/replica/reporting.hpp"
 #include "actors/replication/replica/snapshots/transfer_budget.hpp"
@@ -45,6 +46,8 @@ struct group {
   std::string directory;            ///< The directory of the log, on the node's disk.
   commit_hook on_commit = {};
   std::shared_ptr<transfer_budget> move_budget = {};  ///< Null if moves have no limit.
+  /// The cache of the node. Only the event loop may use it.
+  std::shared_ptr<crdt::record_cache> record_cache = std::make_shared<crdt::record_cache>();
   /// True if a replica that has lost entries catches up before it counts again. Otherwise its peers
   /// must not distrust it, because nothing would end their distrust.
   bool recovers_from_rollbacks = false;

@@ -56,12 +56,6 @@ class resolved_records final : public committed_records {
   const store& store_;
 };
 
-/// Returns the memory for one partition's cache of assembled records. All partitions of a service
-/// together get half as much as a buffer, like the histories of their conflicts.
-std::size_t record_cache_bytes_max(const node_context& node, const group& replica_group) {
-  return node.memory->buffer_bytes(SIZE_MAX) / 2 / replica_group.partition.count;
-}
-
 /// Returns true if the record `key` has versions that only record::siblings() shows, and whose loss
 /// the program has not accepted.
 bool has_unresolved_siblings(const group& replica_group, const store& data, std::string_view key) {
@@ -201,7 +195,8 @@ void replica_core::on_opened(result<opened_files> opened) {
   // Connect the store to this actor, and pass on the conflicts that the replay has found.
   open_ = std::make_unique<components>(*this, std::move(*opened));
   open_->data->requests().keys().charge_to(memory_account_of(&self_.node()));
-  open_->data->records().cache().set_limit(record_cache_bytes_max(self_.node(), group_));
+  open_->data->records().share_cache(group_.record_cache);
+  group_.record_cache->set_limit(self_.node().memory->buffer_bytes(SIZE_MAX));
   open_->data->attach(
       self_.handle(),
       {[this] { on_durable(); }, [this](const failure& reason) { self_.fail(reason.text); },

@@ -4,7 +4,8 @@
 ///
 /// No write has to invalidate the cache. Each record pins the cells from which it was assembled,
 /// and a reader compares them with the stored cells. An outdated record even stays useful, because
-/// the reader then repeats only the work for the cells that differ. The class is not thread-safe.
+/// the reader then repeats only the work for the cells that differ. For the same reason, all
+/// replicas of a node can share one cache. The class is not thread-safe.
 
 #include "actors/replication/multi_writer/crdt/stored_cells.hpp"
 

@@ -94,6 +94,9 @@ class record_store {
   stored_cells open_cells(std::string_view key) const { return siblings_.open_cells(key); }
   /// Returns the cache of the records that were assembled from their cells. See materialize.hpp.
   record_cache& cache() const { return siblings_.cache(); }
+  void share_cache(std::shared_ptr<record_cache> shared) const {
+    siblings_.share_cache(std::move(shared));
+  }
   cell_map::tag_resolver tag_resolver() const {
     return [this](std::uint64_t tag) { return siblings_.dot_of(tag); };
   }

@@ -260,13 +260,13 @@ void sibling_store::write(std::string_view key, cell_map& changed,
 
 void sibling_store::erase(std::string_view key) {
   absent_keys_.on_erased(key);
-  cache_.erase(key);
+  cache_->erase(key);
   apply_change({understudy::change_kind::erased, key, {}});
 }
 
 void sibling_store::clear() {
   absent_keys_.on_cleared();
-  cache_.clear();
+  cache_->clear();
   apply_change({understudy::change_kind::cleared, {}, {}});
 }
 

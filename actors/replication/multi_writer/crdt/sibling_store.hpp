@@ -87,7 +87,9 @@ class sibling_store {
   /// Returns the revisions of absent keys. This store reports every erased record to the table.
   absent_revisions& absent_keys() const { return absent_keys_; }
   /// Returns the cache of assembled records. This store frees the copy of each erased record.
-  record_cache& cache() const { return cache_; }
+  record_cache& cache() const { return *cache_; }
+  /// Replaces the cache by one that other stores on the same thread may use too.
+  void share_cache(std::shared_ptr<record_cache> shared) const { cache_ = std::move(shared); }
 
   std::uint64_t size() const { return state_->size(); }
   std::uint64_t bytes() const { return state_->bytes(); }
@@ -131,7 +133,8 @@ class sibling_store {
 
   std::unique_ptr<state> state_;
   mutable absent_revisions absent_keys_;  ///< Mutable because a lookup changes no record.
-  mutable record_cache cache_;            ///< Mutable for the same reason.
+  mutable std::shared_ptr<record_cache> cache_ =
+      std::make_shared<record_cache>();  ///< Mutable for the same reason.
   std::vector<writer> writers_;
   std::vector<std::uint16_t> free_indexes_;  ///< Unused indexes of writers_.
   /// The writer index that make_tag() used last. Consecutive entries usually share an origin.

@@ -38,6 +38,8 @@ std::uint32_t prefix_index::scan(std::uint32_t first_slot, std::uint64_t record_
                                  scan_budget& budget, const record_callback& visit) {
   const auto prefix = budget.key_prefix();
   if (is_of_listed_kind(prefix) && first_slot < state::slot_count) {
+    if (first_slot == 0 && !budget.is_inside(0) && begins_in_full_zone(prefix)) drop();
+
     // A scan can extend the index only if it leaves out no record behind the indexed slots.
     const bool continues_index = first_slot < indexed_slots_ ||
                                  (first_slot == indexed_slots_ && !budget.is_inside(first_slot));
@@ -101,6 +103,11 @@ std::uint32_t prefix_index::scan_listed(std::uint32_t first_slot, const slot_lis
   return budget.is_exhausted() ? next : state::slot_count;
 }
 
+/// A prefix that only reaches a full zone has many keys, so a new index would not help its scan.
+bool prefix_index::begins_in_full_zone(std::string_view prefix) const {
+  return !zones_.empty() && std::prev(zones_.upper_bound(prefix))->second.size() > listed_slots_max;
+}
+
 /// Returns the slots that may have a key with `prefix`, in ascending order. Returns nullopt if the
 /// zones list more than `count_max`, so that scanning all slots is about as fast.
 std::optional<prefix_index::slot_list> prefix_index::slots_of_prefix(std::string_view prefix,
@@ -120,7 +127,7 @@ std::optional<prefix_index::slot_list> prefix_index::slots_of_prefix(std::string
   return slots;
 }
 
-/// Lists `slot` in the zone of `key`. Returns false if the index has outgrown its limits.
+/// Lists `slot` in the zone of `key`. Returns false if the index has outgrown its memory.
 bool prefix_index::add(std::string_view key, std::uint32_t slot) {
   constexpr std::size_t node_bytes = 4 * sizeof(void*) + sizeof(std::string) + sizeof(slot_list);
   if (zones_.empty()) zones_.try_emplace("");
@@ -131,10 +138,11 @@ bool prefix_index::add(std::string_view key, std::uint32_t slot) {
     bytes_ += node_bytes + key.size();
 
   auto& slots = std::prev(zones_.upper_bound(key))->second;
+  if (slots.size() > listed_slots_max || (!slots.empty() && slots.back() == slot)) return true;
   const auto old_capacity = slots.capacity();
   slots.push_back(static_cast<std::uint16_t>(slot));
   bytes_ += (slots.capacity() - old_capacity) * sizeof(std::uint16_t);
-  return slots.size() <= listed_slots_max && bytes_ <= bytes_max_;
+  return bytes_ <= bytes_max_;
 }
 
 }  // namespace understudy

@@ -11,9 +11,11 @@
 /// nobody lists pays nothing. Slots are hashes, so the keys of the first slots are a random sample,
 /// and serve as the bounds of the zones, as in sample sort.
 ///
-/// Invariant: the slot of each entity's key below `indexed_slots_` is listed in the key's zone.
+/// Invariant: the slot of each entity's key below `indexed_slots_` is listed in the key's zone,
+/// unless that is full.
 /// Further slots are harmless, so erasing a record changes nothing. A zone cannot be split without
-/// its keys. Once one is too large, the index is dropped, and the next scan builds it again.
+/// its keys. One that is too large is *full*, and lists no further slots. The next scan that needs
+/// such a zone builds the index again.
 
 #include "runtime/core/records/scan_budget.hpp"
 
@@ -57,6 +59,7 @@ class prefix_index {
                                scan_budget& budget, const record_callback& visit);
   std::uint32_t scan_listed(std::uint32_t first_slot, const slot_list& slots, scan_budget& budget,
                             const record_callback& visit) const;
+  bool begins_in_full_zone(std::string_view prefix) const;
   std::optional<slot_list> slots_of_prefix(std::string_view prefix, std::size_t count_max) const;
   bool add(std::string_view key, std::uint32_t slot);
 

@@ -335,6 +335,29 @@ TEST_P(State, ListsAPrefixWithoutVisitingMostRecords) {
   EXPECT_LE(records.scans, 8u);
 }
 
+TEST_P(State, KeepsListingQuicklyWhileAscendingKeysArrive) {
+  const auto kind = kind_prefix("order");
+  const auto put_keys = [&](int first, int end) {
+    for (int i = first; i < end; ++i) put(kind + std::to_string(i), "");
+  };
+  const auto scans_to_list = [&](const std::string& key) {
+    listed_state records{*state};
+    EXPECT_EQ(records.list(kind + key).size(), 1u);
+    return records.scans;
+  };
+  put_keys(10'000, 30'000);
+  listed_state unfinished{*state};
+  (void)scan_keys(unfinished, kind, {}, 100);
+  put_keys(30'000, 31'200);
+  const auto of_build = scans_to_list("12345");
+  put_keys(31'200, 32'400);
+  EXPECT_LT(scans_to_list("12345"), of_build);
+
+  // The newest keys need a new index, but only once.
+  scans_to_list("32000");
+  EXPECT_LT(scans_to_list("32000"), of_build);
+}
+
 TEST_P(State, ListsAPrefixLikeASetWhileKeysChange) {
   const auto kind = kind_prefix("account");
   std::mt19937 random{1};
@@ -364,7 +387,7 @@ TEST_P(State, ListsAPrefixLikeASetWhileKeysChange) {
     expect_listed(kind + std::to_string(prefix));
   }
 
-  // Ascending keys all fall into one bucket, until the index is dropped.
+  // Ascending keys all fall into one zone, until that is full.
   for (int i = 10'000; i < 11'500; ++i) {
     put(*model.insert(kind + "new" + std::to_string(i)).first, "");
     if (i % 300 == 0) expect_listed(kind + "new" + std::to_string(i));

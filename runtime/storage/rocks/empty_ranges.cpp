@@ -39,19 +39,20 @@ void empty_ranges::add(std::string_view from, std::string_view to, std::uint64_t
   keep(std::move(start), std::move(merged));
 }
 
-void empty_ranges::on_insert(std::string_view key) {
+void empty_ranges::on_insert(std::string_view key,
+                             const std::function<bool(const key_range&)>& is_heavy) {
   const auto above = ranges_.upper_bound(key);
   if (above == ranges_.begin()) return;
   const auto containing = std::prev(above);
   if (containing->second.to <= key) return;
 
-  // It is not known on which side the tombstones lie, so each side gets half of the weight. The
-  // halving ends the splits after a few appended rows, which would otherwise get a range each.
-  auto [from, rest] = std::pair<std::string, extent>{*containing};
+  // Keeping a side without tombstones would give each appended row a range of its own.
+  const auto [from, whole] = std::pair<std::string, extent>{*containing};
   drop(containing);
-  rest.weight /= 2;
-  keep(std::move(from), {std::string{key}, rest.weight});
-  keep(std::string{key} + '\0', std::move(rest));
+  const key_range before{from, std::string{key}};
+  const key_range after{std::string{key} + '\0', whole.to};
+  for (const auto& side : {before, after})
+    if (side.from < side.to && is_heavy(side)) keep(side.from, {side.to, whole.weight});
 }
 
 std::size_t empty_ranges::bytes_of(const range_map::value_type& range) {

@@ -35,7 +35,8 @@ class empty_ranges {
   /// internal keys there. Merges the range with those that it touches.
   void add(std::string_view from, std::string_view to, std::uint64_t skipped);
   /// Splits the range that contains `key`, if any. Call this function before inserting the key.
-  void on_insert(std::string_view key);
+  /// Keeps each side for which `is_heavy` returns true.
+  void on_insert(std::string_view key, const std::function<bool(const key_range&)>& is_heavy);
 
  private:
   struct extent {

@@ -214,7 +214,8 @@ void rocks_state::add_to_batch(const state_change& change) {
 
   // The ordered index changes only when a record appears or disappears.
   if (is_put != before.has_value() && is_ordered_key(change.key)) {
-    if (is_put) empty_ranges_.on_insert(change.key);
+    const auto is_heavy = [this](const key_range& side) { return has_many_tombstones(side); };
+    if (is_put) empty_ranges_.on_insert(change.key, is_heavy);
     encode_key(key_buffer_, index_slot, change.key);
     throw_if_failed(is_put ? batch_.Put(key_buffer_, rocksdb::Slice{})
                            : batch_.Delete(key_buffer_));
@@ -301,6 +302,21 @@ void rocks_state::read_range(const key_range& range, const range_visitor& visit)
     else
       rest.from = part.to;
   }
+}
+
+/// Returns true if skipping the range `empty` of the ordered index would pay. Stops counting then.
+bool rocks_state::has_many_tombstones(const key_range& empty) const {
+  std::string from;
+  std::string to;
+  encode_key(from, index_slot, empty.from);
+  encode_key(to, index_slot, empty.to);
+  const rocksdb::Slice upper{to};
+  rocksdb::ReadOptions options;
+  options.iterate_upper_bound = &upper;
+  options.max_skippable_internal_keys = empty_range_weight_min;
+  const std::unique_ptr<rocksdb::Iterator> it{db_->db().NewIterator(options)};
+  it->Seek(from);
+  return it->status().IsIncomplete();
 }
 
 /// Visits `part` of the ordered index, and tells `empty_ranges_` about the space between its keys.

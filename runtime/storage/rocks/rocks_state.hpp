@@ -67,6 +67,7 @@ class rocks_state final : public state, public persistent_state {
   /// See prefix_index::slot_scanner.
   std::uint32_t scan_slots(std::uint32_t first_slot, std::uint32_t end_slot, scan_budget& budget,
                            const record_callback& visit) const;
+  bool has_many_tombstones(const key_range& empty) const;
   bool read_index(key_range part, const range_visitor& visit) const;
   std::string encode_metadata() const;
   /// Advances durable_, the last log index on disk, past the memtable flushes that RocksDB has

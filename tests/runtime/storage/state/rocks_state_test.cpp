@@ -259,6 +259,15 @@ TEST_F(RocksQueue, DoesNotStepOverTheSameTombstonesAgain) {
   }
 }
 
+TEST_F(RocksQueue, RemembersTheTombstonesBehindManyInsertedRows) {
+  skipped_keys_per_row("queue", /*burst=*/1000, /*is_reverse=*/false);
+  const auto before = skipped_keys();
+  for (int i = -20; i < 0; ++i) apply(change_kind::put, key_of("queue", i));
+  for (int i = -20; i < 0; ++i) EXPECT_EQ(pop("queue"), key_of("queue", i));
+  EXPECT_EQ(pop("queue"), "");
+  EXPECT_LT(skipped_keys() - before, 1000u);
+}
+
 TEST_F(RocksQueue, FindsARowThatIsInsertedAmongTombstones) {
   skipped_keys_per_row("queue", /*burst=*/100, /*is_reverse=*/false);
   for (const int position : {500, -1, 0, 999, 1000, 500}) {

@@ -267,40 +267,62 @@ class live_executor::thread_pool {
     return true;
   }
   /// Runs `item` and then the offered items on the calling thread, until none has come for a while.
-  void serve(std::function<void()> item) {
+  /// Call this function once, on a new thread.
+  static void serve(const std::shared_ptr<thread_pool>& pool, std::function<void()> item) {
+    // This variable is destroyed after the thread_local variables of the items.
+    thread_local const std::shared_ptr<thread_pool> until_exit{
+        pool.get(), [pool](thread_pool*) { pool->on_exit(); }};
+    const int niceness = ::nice(0);
     while (item) {
       // The closure must not keep the objects that it has captured alive during the wait.
       std::exchange(item, nullptr)();
       trim_allocator_if_due();
-      item = wait_for_item();
+
+      // A thread cannot get its priority back, and must not pass the lower one on.
+      item = pool->wait_for_item(/*is_reusable=*/::nice(0) == niceness);
     }
   }
-  /// Ends each thread as soon as it has no work item.
+  /// Ends each thread as soon as it has no work item. Waits a moment for those that have none now,
+  /// because the destructor of a thread_local variable may flush a buffer or close a connection.
   void close() {
-    {
-      const std::lock_guard lock{mutex_};
-      closed_ = true;
-    }
+    std::unique_lock lock{mutex_};
+    if (std::exchange(closed_, true)) return;
     changed_.notify_all();
+    thread_ended_.wait_for(lock, pool_idle_time_max, [this] {
+      return waiting_count_ == items_.size() && ending_count_ == 0;
+    });
   }
 
  private:
   /// Returns null if the calling thread should end.
-  std::function<void()> wait_for_item() {
+  std::function<void()> wait_for_item(bool is_reusable) {
     std::unique_lock lock{mutex_};
-    ++waiting_count_;
-    changed_.wait_for(lock, pool_idle_time_max, [this] { return closed_ || !items_.empty(); });
-    --waiting_count_;
-    if (items_.empty()) return nullptr;
+    if (is_reusable) {
+      ++waiting_count_;
+      changed_.wait_for(lock, pool_idle_time_max, [this] { return closed_ || !items_.empty(); });
+      --waiting_count_;
+    }
+    if (!is_reusable || items_.empty()) {
+      ++ending_count_;
+      return nullptr;
+    }
     auto item = std::move(items_.front());
     items_.pop_front();
     return item;
+  }
+
+  void on_exit() {
+    const std::lock_guard lock{mutex_};
+    --ending_count_;
+    thread_ended_.notify_all();
   }
 
   std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<std::function<void()>> items_;
   std::size_t waiting_count_ = 0;
+  std::size_t ending_count_ = 0;  ///< The threads that are destroying their variables.
+  std::condition_variable thread_ended_;
   bool closed_ = false;
 };
 
@@ -369,7 +391,7 @@ void live_executor::run_blocking(std::function<void()> item, caf::actor receiver
   };
   if (pool_->offer(reporting_item)) return;
   start_thread(id, [pool = pool_, first = std::move(reporting_item)]() mutable {
-    pool->serve(std::exchange(first, nullptr));
+    thread_pool::serve(pool, std::exchange(first, nullptr));
   });
 }
 

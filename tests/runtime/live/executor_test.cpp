@@ -221,6 +221,15 @@ TEST(LiveExecutor, ReusesTheThreadsOfBlockingWorkItemsButQueuesNoneBehindAnother
   for (auto& each : ends) each.get();
 }
 
+TEST(LiveExecutor, PassesOnNoThreadWhosePriorityAWorkItemHasLowered) {
+  live_executor items;
+  const auto niceness = [] { return ::nice(0); };
+  for (int i = 0; i < 20; ++i) {
+    run_blocking_item(items, [] { return ::nice(1); }).get();
+    EXPECT_EQ(run_blocking_item(items, niceness).get(), niceness());
+  }
+}
+
 TEST(LiveExecutor, LeavesTheLowPriorityOfAJobToNoOtherWorkItem) {
   live_executor items;
   const auto niceness = [] { return ::nice(0); };

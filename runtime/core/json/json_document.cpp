@@ -108,17 +108,21 @@ class json_document::builder {
     input_.data()[text.size() + 1] = ']';
     // Each value but the last is followed by a separator. Pages that stay unused cost nothing.
     values_.reserve(text.size() / 2 + 1);
+    // The parser's own buffer would keep its index alive, which is four times as large as the text.
+    strings_ = std::make_unique_for_overwrite<char[]>(input_.size() + simdjson::SIMDJSON_PADDING);
+    strings_end_ = reinterpret_cast<std::uint8_t*>(strings_.get());
   }
 
-  result<std::vector<value>> parse() {
+  result<json_document> parse() {
     // This first stage finds invalid UTF-8 and unfinished strings, but not their position.
     if (const auto error = parser_.iterate(input_).get(document_))
       return failure{errc::invalid_input, std::string{"invalid JSON: "} + describe(error)};
     if (!add_root()) return failure{errc::invalid_input, std::move(error_)};
-    return std::move(values_);
+    json_document parsed;
+    parsed.values_ = std::move(values_);
+    parsed.strings_ = std::move(strings_);
+    return parsed;
   }
-
-  std::string_view input() const { return input_; }
 
  private:
   using parsed_value = simdjson::simdjson_result<simdjson::ondemand::value>;
@@ -153,7 +157,7 @@ class json_document::builder {
     if (!check(parsed.error())) return false;
     auto& next = parsed.value_unsafe();
     const auto token = next.raw_json_token();
-    if (token.starts_with('"')) return add_string(next.get_string());
+    if (token.starts_with('"')) return add_string(next.get_raw_json_string());
     if (!token.starts_with('[') && !token.starts_with('{')) return add_word(token);
 
     if (depth == depth_max_) {
@@ -183,7 +187,7 @@ class json_document::builder {
     simdjson::ondemand::object members;
     if (!check(parent.get_object().get(members))) return false;
     for (auto each : members) {
-      if (!add_string(each.unescaped_key())) return false;
+      if (!add_string(each.key())) return false;
       auto member = each.value();
       if (!add_value(member, depth)) return false;
       ++values_[position].size;
@@ -191,9 +195,10 @@ class json_document::builder {
     return true;
   }
 
-  bool add_string(simdjson::simdjson_result<std::string_view> parsed) {
-    if (!check(parsed.error())) return false;
-    const auto text = parsed.value_unsafe();
+  bool add_string(simdjson::simdjson_result<simdjson::ondemand::raw_json_string> raw) {
+    std::string_view text;
+    if (!check(raw.error()) || !check(parser_.unescape(raw.value_unsafe(), strings_end_).get(text)))
+      return false;
     return add({kind::string, static_cast<std::uint32_t>(text.size()), {.text = text.data()}});
   }
 
@@ -213,7 +218,10 @@ class json_document::builder {
       return add({kind::integer, 0, {.integer = *integer}});
     const auto number = nearest_double(text);
     if (!number) return fail_at(text.data(), "the number is too large");
-    const auto offset = static_cast<std::uint32_t>(text.data() - input_.data());
+    const auto offset =
+        static_cast<std::uint32_t>(reinterpret_cast<char*>(strings_end_) - strings_.get());
+    strings_end_ = std::copy(text.begin(), text.end(), strings_end_);
+    *strings_end_++ = 0;
     return add({kind::number, offset, {.number = *number}});
   }
 
@@ -231,7 +239,7 @@ class json_document::builder {
   }
 
   bool fail_at(const char* place, std::string_view problem) {
-    const auto text = input().substr(1, input_.size() - 2);
+    const auto text = std::string_view{input_}.substr(1, input_.size() - 2);
     const auto offset = std::max<std::ptrdiff_t>(place - text.data(), 0);
     const auto before = text.substr(0, static_cast<std::size_t>(offset));
     const auto line_start = before.rfind('\n') + 1;  // 0 in the first line.
@@ -245,6 +253,8 @@ class json_document::builder {
   simdjson::ondemand::parser parser_;
   simdjson::ondemand::document document_;
   std::vector<value> values_;
+  std::unique_ptr<char[]> strings_;
+  std::uint8_t* strings_end_ = nullptr;
   std::string error_;
 };
 
@@ -258,18 +268,7 @@ result<json_document> json_document::parse(std::string_view text, std::size_t de
   if (std::ranges::all_of(text, is_json_space))
     return failure{errc::invalid_input, "empty input: expected a JSON object, {...}"};
 
-  auto source = std::make_shared<builder>(text, depth_max);
-  auto values = source->parse();
-  if (!values) return values.error();
-  json_document document;
-  document.values_ = std::move(*values);
-  document.source_ = std::move(source);
-  return document;
-}
-
-std::string_view json_document::number_text(const value& number) const {
-  const auto rest = source_->input().substr(number.size);
-  return rest.substr(0, rest.find_first_not_of("0123456789+-.eE"));
+  return builder{text, depth_max}.parse();
 }
 
 std::optional<std::int64_t> json_document::integer(std::size_t position) const {

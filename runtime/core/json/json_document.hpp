@@ -30,7 +30,7 @@ class json_document {
   struct value {
     kind type = kind::null;
     /// The number of bytes of a string, elements of an array, or members of an object. For a
-    /// `number`: the offset of its text in the input.
+    /// `number`: the start of its text in `strings_`.
     std::uint32_t size = 0;
     union {
       bool boolean;
@@ -62,11 +62,11 @@ class json_document {
  private:
   class builder;
 
-  std::string_view number_text(const value& number) const;
+  std::string_view number_text(const value& number) const { return &strings_[number.size]; }
   void append_excerpt(std::size_t position, std::string& out) const;
 
   std::vector<value> values_;
-  std::shared_ptr<const builder> source_;  ///< Owns the input and the strings.
+  std::unique_ptr<char[]> strings_;  ///< Also has the text of each `number`, and a zero byte.
 };
 
 }  // namespace understudy

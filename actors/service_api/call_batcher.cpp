@@ -260,8 +260,22 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
         return reject(http_failure(500, "rejected", "parked", parked->text()));
     const work_scope blamed{*node_->ports.crash_recorder, work};
 
+    // A body can grow eightfold as a message, and then waits in that form. The growth counts toward
+    // the limit of all bodies, which it alone can exceed.
+    std::shared_ptr<memory_claim> growth;
+    if (body.bytes.size() > small_message_bytes_max) {
+      growth = std::make_shared<memory_claim>(node_.get(), memory_use::http_bodies);
+      if (growth->account().held(memory_use::http_bodies) > growth->bound())
+        return reject(rejected_response(message::Reason::OVERLOADED,
+                                        "the request bodies at this node have reached their limit "
+                                        "as messages; retry later, or raise memory_max"));
+    }
     auto parsed = parse_call(target, body, access);
     if (!parsed) return reject(http_error(400, parsed.error().text));
+    if (growth) {
+      const auto bytes = capnp::computeSerializedSizeInWords(*parsed->body) * sizeof(capnp::word);
+      growth->set(bytes - std::min(bytes, body.bytes.size()));
+    }
 
     // The keys in a body can be authorized only now. A large request is authorized again, because
     // it has waited for the worker since execute() checked its key.
@@ -282,6 +296,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options, counted_as, flow,
                          false, actor_node});
     calls_.push_back({reply, parsed->reply, options.read_only, body.accepts_capnp});
+    calls_.back().reservation = std::move(growth);
     if (access.rights()->role < user_role::write) calls_.back().reader = access;
 
     // A *long poll* is a request that the HTTP server counts apart, so that it does not take the
@@ -352,9 +367,10 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     bool is_read_only;
     bool accepts_capnp;
     call_outcome outcome = {};
-    std::optional<http_access> reader = {};          ///< Set if the client may not write.
-    std::shared_ptr<memory_claim> reservation = {};  ///< The memory for converting a large reply.
-    std::shared_ptr<open_call> open = {};            ///< Null unless the reply may come late.
+    std::optional<http_access> reader = {};  ///< Set if the client may not write.
+    /// The memory for a large request as a message, and later for converting a large reply.
+    std::shared_ptr<memory_claim> reservation = {};
+    std::shared_ptr<open_call> open = {};  ///< Null unless the reply may come late.
     /// How much longer than usual the client waits for the outcome. 0 once there is an outcome.
     std::chrono::milliseconds further_wait{0};
 
@@ -386,6 +402,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   void on_outcome(std::size_t index, call_outcome outcome) {
     calls_[index].further_wait = {};
     auto done = std::move(calls_[index]);
+    done.reservation.reset();
 
     // A handler with a responder wraps its reply, which may say that the real reply comes later.
     const bool is_executed = outcome.kind == outcome_kind::done;

@@ -16,6 +16,8 @@
 
 #include <future>
 
+#include "tests/runtime/core/json/json_test.capnp.h"
+
 namespace flows::serving {
 namespace {
 
@@ -30,7 +32,7 @@ std::atomic<bool> is_till_stalled{false};
 
 /// Adds up the values of Items.
 struct till : us::entity<Item> {
-  using requests = us::list<Item, Page, Stop, Work, Fill, Start>;
+  using requests = us::list<Item, Page, Stop, Work, Fill, Start, json_test::Everything>;
   using messages = us::list<Reset>;
   static constexpr bool public_state = true;
 
@@ -53,6 +55,7 @@ struct till : us::entity<Item> {
     is_till_stalled = true;
     eventually([] { return !is_till_stalled; }, 300s);
   }
+  void on(json_test::Everything::Reader) const {}
   void on(Reset::Reader) { edit().setValue(0); }
 };
 
@@ -513,6 +516,22 @@ TEST(Serve, BoundsTheRequestsThatWaitForAStalledNode) {
   stalling.cancel();
   EXPECT_EQ(stalling.wait().status, 504);
   is_till_stalled = false;
+}
+
+TEST(Serve, CountsAWaitingBodyWithItsSizeAsAMessage) {
+  served_node node{false, "", patient};
+  const auto stalling = node->serve(post("till/k/Start"));
+  ASSERT_TRUE(eventually([] { return is_till_stalled.load(); }));
+  std::string body = R"({"children":[{})";
+  for (int i = 0; i < 40'000; ++i) body += ",{}";
+  const auto send = [&] { return node->serve(post("till/k/Everything", body + "]}")); };
+
+  // Each message takes about three quarters of the limit.
+  const std::vector waiting{send(), send()};
+  EXPECT_THAT(summary_of(send().wait()), HasSubstr("have reached their limit as messages"));
+  is_till_stalled = false;
+  for (const auto& each : waiting) each.wait();
+  EXPECT_EQ(send().wait().status, 200);
 }
 
 TEST(Serve, CountsAResponseUntilTheProgramTakesIt) {

@@ -16,6 +16,12 @@ namespace {
 /// The length after which excerpt() cuts a value.
 constexpr std::size_t excerpt_bytes_max = 60;
 
+/// simdjson creates static objects at its first use. Created before those of the program, they
+/// outlive an embedded node, which still converts JSON while exit() stops it.
+[[gnu::constructor(101)]] void initialize_simdjson() {
+  [[maybe_unused]] const bool is_valid = simdjson::validate_utf8("", 0);
+}
+
 bool is_json_space(char c) {
   return c == ' ' || c == '\t' || c == '\r' || c == '\n';
 }

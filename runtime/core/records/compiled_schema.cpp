@@ -95,23 +95,22 @@ void read_default(capnp::schema::Field::Slot::Reader slot, compiled_field& out) 
     out.default_pointer = preset.getPointerSection()[0];
 }
 
-/// Unlike the id, this tells the instantiations of a generic struct apart.
-const void* address_of(capnp::StructSchema schema) {
-  return std::bit_cast<const void*>(schema);
-}
+struct schema_hash {
+  std::size_t operator()(capnp::StructSchema schema) const { return schema.hashCode(); }
+};
 
 /// Compiles schemas and all that they refer to, and owns the results.
 class schema_compiler {
  public:
   const compiled_struct* find(capnp::StructSchema schema) const {
-    const auto found = by_address_.find(address_of(schema));
-    return found == by_address_.end() ? nullptr : found->second;
+    const auto found = by_schema_.find(schema);
+    return found == by_schema_.end() ? nullptr : found->second;
   }
 
   const compiled_struct& compile(capnp::StructSchema schema) {
     if (const auto* found = find(schema)) return *found;
     auto& layout = structs_.emplace_back();
-    by_address_.emplace(address_of(schema), &layout);  // Before the fields, which may refer to it.
+    by_schema_.emplace(schema, &layout);  // Before the fields, which may refer to it.
     layout.name = schema.getShortDisplayName().cStr();
     add_fields(schema, layout);
     return layout;
@@ -186,12 +185,14 @@ class schema_compiler {
   }
 
   std::deque<compiled_struct> structs_;
-  std::unordered_map<const void*, const compiled_struct*> by_address_;
+  /// Not by id, which the instantiations of a generic struct share.
+  std::unordered_map<capnp::StructSchema, const compiled_struct*, schema_hash> by_schema_;
 };
 
+/// A schema is a pointer to its description, which lies in a loaded file or on the heap.
 bool is_part_of_program(capnp::StructSchema schema) {
   Dl_info file;
-  return dladdr(address_of(schema), &file) != 0;
+  return dladdr(std::bit_cast<const void*>(schema), &file) != 0;
 }
 
 }  // namespace

@@ -6,7 +6,6 @@
 #include "tests/actors/entity/backup_cluster.hpp"
 
 #include <map>
-#include <ranges>
 
 #include "messages/entity.capnp.h"
 #include "tests/actors/application/plain/plain.capnp.h"
@@ -458,8 +457,9 @@ TEST(OrderedEffects, TakeOneRoundTripEach) {
   ASSERT_EQ(starts.size(), count);
 
   // The simulated thread of an attempt takes about half a round trip.
-  const auto [first, last] = std::ranges::minmax(starts | std::views::values);
-  EXPECT_LT((last - first) / (count - 1), 2 * round_trip);
+  const auto [first, last] =
+      std::ranges::minmax_element(starts, {}, [](const auto& each) { return each.second; });
+  EXPECT_LT((last->second - first->second) / (count - 1), 2 * round_trip);
 }
 
 // A full node refuses the result, which becomes a dead letter, but still serves the next fetch.

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <map>
-#include <ranges>
 #include <stop_token>
 
 namespace courier::attempts {
@@ -74,8 +73,9 @@ TEST_F(EffectRunner, FetchesTheNextEffectsInTheRoundTripOfTheResults) {
   ASSERT_EQ(starts.size(), count);
 
   // The simulated thread of an attempt takes about half a round trip.
-  const auto [first, last] = std::ranges::minmax(
-      starts | std::views::transform([](const auto& each) { return each.second.front(); }));
+  std::vector<us::duration> first_starts;
+  for (const auto& each : starts) first_starts.push_back(each.second.front());
+  const auto [first, last] = std::ranges::minmax(first_starts);
   const auto turns = count / printer::concurrency - 1;
   EXPECT_LT((last - first) / turns, 2.4 * round_trip);
 }

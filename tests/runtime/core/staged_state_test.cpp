@@ -15,6 +15,8 @@ namespace {
 
 class LargeState : public testing::Test {
  protected:
+  ~LargeState() noexcept override = default;
+
   static constexpr unsigned line_count = 1000;
 
   LargeState() {

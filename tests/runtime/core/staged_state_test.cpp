@@ -95,7 +95,8 @@ TEST_F(LargeState, IsNotEditedIfAPointerLeavesIt) {
   const auto words = static_cast<std::uint32_t>(as_words(stored).size() / 2);
   std::memcpy(stored.data() + sizeof words, &words, sizeof words);
   stored.resize((words + 1) * sizeof(capnp::word));
-  EXPECT_THROW(edit([](auto) {}), kj::Exception);
+  const auto change_nothing = [](auto) {};
+  EXPECT_THROW(edit(change_nothing), kj::Exception);
 }
 
 TEST_F(LargeState, KeepsWhatReadHasShown) {

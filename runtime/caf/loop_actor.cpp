@@ -51,9 +51,10 @@ class slice_queue {
     queue->ready_.push_back(std::move(actor));
   }
 
+  /// Returns true if a slice is running, and no actor waits for its turn in it.
+  static bool is_uncontended() { return running != nullptr && running->ready_.empty(); }
+
  private:
-  /// Long enough that a poll costs less than 1 % of it, and shorter than a round trip on a LAN.
-  static constexpr std::chrono::microseconds slice_length{100};
   /// The queue whose slice is running on this thread, or null.
   static inline thread_local slice_queue* running = nullptr;
 
@@ -74,7 +75,7 @@ class slice_queue {
     caf::logger::set_current_actor_system(nullptr);
 #endif
     const auto& time = ready_.front()->home_system->clock();
-    const auto end = time.now() + slice_length;
+    const auto end = time.now() + loop_actor::slice_length;
     do {
       auto next = std::move(ready_.front());
       ready_.pop_front();
@@ -126,6 +127,10 @@ void loop_actor::launch(actor_loop* unit, bool lazy, bool hide) {
     return event_based_actor::launch(loop_ != nullptr ? loop_ : unit, lazy, hide);
   slice_unit sliced{*this, *loop_};
   event_based_actor::launch(&sliced, lazy, hide);
+}
+
+bool loop_actor::has_slice_to_itself() {
+  return slice_queue::is_uncontended();
 }
 
 caf::resumable::subtype_t loop_actor::subtype() const noexcept {

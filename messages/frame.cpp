@@ -1,5 +1,6 @@
 #include "messages/frame.hpp"
 
+#include "messages/flat_copy.hpp"
 #include "messages/well_formed.hpp"
 
 #include <kj/debug.h>
@@ -52,6 +53,11 @@ envelope read_envelope(message::Envelope::Reader reader) {
           {node_id{reader.getFromNode()}, actor_key{reader.getFromActor()}},
           actor_key{reader.getTo()},
           epoch{reader.getEpoch()}};
+}
+
+/// Returns the position of the field `body`, which is the first pointer of an envelope.
+const capnp::word* body_position(capnp::AnyStruct::Reader root) {
+  return reinterpret_cast<const capnp::word*>(root.getDataSection().end());
 }
 
 }  // namespace
@@ -158,6 +164,8 @@ frame_error frame::validate(frame raw, const frame_limits& limits, frame& result
     const auto known = frame_types().find(storage.head.type);
     const auto schema = known != frame_types().end() ? known->second : capnp::StructSchema{};
     if (!is_well_formed(schema, root.getBody())) return frame_error::malformed;
+    // Being well-formed is not enough, because only an arena can follow a far pointer.
+    if (is_flat_segment(reader.getSegment(0))) storage.unchecked_body = body_position(root);
   } catch (const kj::Exception&) {
     return frame_error::malformed;
   }
@@ -224,7 +232,7 @@ frame frame_builder::finish(std::vector<std::shared_ptr<const void>> owners) {
     const auto used = segments[0].size();
     write_segment_table(first_segment_.block_->words(), static_cast<std::uint32_t>(used));
     first_segment_.block_->word_count = used + 1;
-    first_segment_.block_->built_locally = true;
+    first_segment_.block_->unchecked_body = body_position(root_.asReader());
   } else if (!owners.empty() && extra_segments_.empty()) {
     first_segment_.adopt_segments(segments, std::move(owners));
   } else {
@@ -240,7 +248,7 @@ frame frame_builder::finish(std::vector<std::shared_ptr<const void>> owners) {
 
 opened_frame::opened_frame(frame f) : frame_(std::move(f)) {
   const auto* block = frame_.block_;
-  if (block != nullptr && block->built_locally) return;
+  if (block != nullptr && block->unchecked_body != nullptr) return;
   // Validation has bounded the cost of reading the frame once. A handler may then read the frame as
   // often as it likes, and so behaves the same on a received frame as on a local frame.
   const capnp::ReaderOptions options{kj::maxValue, frame_limits{}.nesting_max};
@@ -253,12 +261,12 @@ opened_frame::opened_frame(frame f) : frame_(std::move(f)) {
   }
 }
 
-message::Envelope::Reader opened_frame::root() {
+capnp::AnyPointer::Reader opened_frame::untyped_body() {
   if (auto* flat = std::get_if<capnp::FlatArrayMessageReader>(&reader_))
-    return flat->getRoot<message::Envelope>();
+    return flat->getRoot<message::Envelope>().getBody();
   if (auto* segmented = std::get_if<capnp::SegmentArrayMessageReader>(&reader_))
-    return segmented->getRoot<message::Envelope>();
-  return capnp::readMessageUnchecked<message::Envelope>(frame_.words().begin() + 1);
+    return segmented->getRoot<message::Envelope>().getBody();
+  return capnp::readMessageUnchecked<capnp::AnyPointer>(frame_.block_->unchecked_body);
 }
 
 }  // namespace understudy

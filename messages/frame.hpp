@@ -138,10 +138,10 @@ class frame {
   /// The header of a frame's single allocation. The words of the message follow the header.
   struct block {
     std::atomic<std::uint32_t> references{1};
-    /// True if this process built the message in one segment, so that readers can skip pointer
-    /// validation.
-    bool built_locally = false;
     envelope head;
+    /// The envelope's pointer to the body, if all pointers of the message are known to stay within
+    /// its first segment. Readers then need neither an arena nor bounds checks. Otherwise null.
+    const capnp::word* unchecked_body = nullptr;
     std::size_t word_count = 0;  ///< Payload size in words.
     /// The message's segments if the frame references external memory. Null if the whole payload is
     /// in the frame's own allocation.
@@ -266,15 +266,14 @@ class opened_frame {
   typename Body::Reader body() {
     // An untyped view of the body, such as capnp::AnyStruct, has no schema.
     if constexpr (capnp::kind<Body>() == capnp::Kind::STRUCT) (void)&frame_type_registration<Body>;
-    return root().getBody().template getAs<Body>();
+    return untyped_body().getAs<Body>();
   }
 
  private:
-  message::Envelope::Reader root();
+  capnp::AnyPointer::Reader untyped_body();
 
   frame frame_;
-  /// The bounds-checking reader of the frame. Holds monostate if this process built the message in
-  /// one segment, because such a message needs no checks.
+  /// The bounds-checking reader of the frame. Holds monostate if the frame needs no checks.
   std::variant<std::monostate, capnp::FlatArrayMessageReader, capnp::SegmentArrayMessageReader>
       reader_;
 };

@@ -142,6 +142,25 @@ TEST(ValidFrame, CanBeReadAnyNumberOfTimes) {
   }
 }
 
+// Most frames of one segment are read without an arena, which this one needs.
+TEST(ValidFrame, MayHaveAFarPointerIntoItsOnlySegment) {
+  const std::uint64_t far = 2 | (7ull << 3);  // The landing pad is the word after the envelope.
+  const auto payload =
+      payload_with_body(far, {struct_pointer(0, 1, 0), 42}, capnp::typeId<message::OpenSession>());
+  frame received;
+  ASSERT_EQ(frame::decode(payload, {}, received), frame_error::none);
+  EXPECT_EQ(opened_frame{received}.body<message::OpenSession>().getNonce(), 42u);
+}
+
+TEST(ValidFrame, MayHaveALargerEnvelopeFromALaterVersion) {
+  const auto type = capnp::typeId<message::OpenSession>();
+  const auto payload = payload_of(
+      {struct_pointer(0, 6, 2), type, 11, 12, 13, 14, 15, struct_pointer(1, 1, 0), 0, 42});
+  frame received;
+  ASSERT_EQ(frame::decode(payload, {}, received), frame_error::none);
+  EXPECT_EQ(opened_frame{received}.body<message::OpenSession>().getNonce(), 42u);
+}
+
 TEST(ValidFrame, MayHaveAnyInstantiationOfAGenericType) {
   const auto text =
       make_frame<merges::Box<capnp::Text>>({}, [](auto box) { box.setContent("text"); });

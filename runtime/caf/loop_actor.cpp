@@ -22,6 +22,14 @@ namespace understudy {
 
 namespace {
 
+/// While a thread has a logger, each resume() of CAF 0.17 takes its lock twice, although CAF logs
+/// nothing. Each spawn() sets the logger again, so removing it once would not last.
+void remove_logger_of_this_thread() {
+#if !UNDERSTUDY_CAF_1
+  caf::logger::set_current_actor_system(nullptr);
+#endif
+}
+
 /// Runs the actors of run_in_slices() that have messages, in turns. A turn is one message,
 /// because any handler may be slow. Each event loop has one queue.
 ///
@@ -69,18 +77,15 @@ class slice_queue {
   /// Runs the ready actors in turn, until none is left or the slice is over.
   void run_slice(actor_loop& loop) {
     running = this;
-#if !UNDERSTUDY_CAF_1
-    // While a thread has a logger, each turn takes its lock twice, although CAF logs nothing. Each
-    // spawn() sets the logger again.
-    caf::logger::set_current_actor_system(nullptr);
-#endif
+    remove_logger_of_this_thread();
     const auto& time = ready_.front()->home_system->clock();
     const auto end = time.now() + loop_actor::slice_length;
     do {
       auto next = std::move(ready_.front());
       ready_.pop_front();
       // The actor handles one message, and goes to the back if it has more.
-      if (static_cast<loop_actor*>(next->get())->resume(&loop, 1) == caf::resumable::resume_later)
+      auto& actor = static_cast<loop_actor&>(*next->get());
+      if (actor.event_based_actor::resume(&loop, 1) == caf::resumable::resume_later)
         ready_.push_back(std::move(next));
     } while (!ready_.empty() && time.now() < end);
     running = nullptr;
@@ -135,6 +140,11 @@ bool loop_actor::has_slice_to_itself() {
 
 caf::resumable::subtype_t loop_actor::subtype() const noexcept {
   return loop_ != nullptr ? resumable::io_actor : resumable::scheduled_actor;
+}
+
+auto loop_actor::resume(actor_loop* unit, std::size_t messages_max) -> resume_result {
+  if (loop_ != nullptr) remove_logger_of_this_thread();
+  return event_based_actor::resume(unit, messages_max);
 }
 
 auto loop_actor::enqueue(caf::mailbox_element_ptr element, actor_loop* unit) -> enqueue_result {

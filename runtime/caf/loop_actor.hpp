@@ -18,6 +18,7 @@
 #include <caf/event_based_actor.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <type_traits>
 
 namespace understudy {
@@ -31,6 +32,7 @@ class loop_actor : public caf::event_based_actor {
   // Overrides of CAF's scheduling hooks.
   void launch(actor_loop* unit, bool lazy, bool hide) final;
   subtype_t subtype() const noexcept final;
+  resume_result resume(actor_loop* unit, std::size_t messages_max) final;
   using enqueue_result = std::conditional_t<UNDERSTUDY_CAF_1, bool, void>;
   enqueue_result enqueue(caf::mailbox_element_ptr element, actor_loop* unit) final;
   using event_based_actor::enqueue;

@@ -159,7 +159,11 @@ caf::behavior node_actor::serve(dispatch_table table, local_handlers handlers,
   // Nobody awaits a response to these messages. For a handler that returns void, CAF would prepare
   // one.
   using no_response = caf::delegated<void>;
-  return {[this](const task& work) {
+  return {[this, table = std::move(table), fallback = std::move(fallback)](const frame& f) {
+            intercept([&] { receive(f, table, fallback); });
+            return no_response{};
+          },
+          [this](const task& work) {
             intercept([&] { work(); });
             return no_response{};
           },
@@ -169,10 +173,6 @@ caf::behavior node_actor::serve(dispatch_table table, local_handlers handlers,
               node_->ports.log->write(severity::warning, "message_unhandled",
                                       {{"type", msg.type_name()}});
             });
-            return no_response{};
-          },
-          [this, table = std::move(table), fallback = std::move(fallback)](const frame& f) {
-            intercept([&] { receive(f, table, fallback); });
             return no_response{};
           }};
 }

@@ -11,6 +11,7 @@
 #include "messages/frame.hpp"
 #include "messages/handlers.hpp"
 #include "messages/ids.hpp"
+#include "runtime/caf/call_on_loop.hpp"
 #include "runtime/caf/loop_actor.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/caf/task.hpp"
@@ -88,6 +89,17 @@ class node_actor : public loop_actor {
   template <class F>
   void defer(F f) {
     post(handle(), task{std::move(f)});
+  }
+
+  /// Runs `f()` in this actor once the event loop has served all sockets of its current or next
+  /// poll, unless the actor has terminated by then. Use this function to process what the callbacks
+  /// of many sockets have collected. It is much cheaper than waking the actor by a message, but has
+  /// no order relative to the mailbox, and `f` must not call quit(), fail() or become().
+  template <class F>
+  void in_next_round(F f) {
+    if (node_->ports.loop == nullptr) return defer(std::move(f));
+    call_on_loop(*node_->ports.loop,
+                 [this, alive = handle(), f = std::move(f)] { run_without_message([&] { f(); }); });
   }
 
   /// Runs `f()` in this actor after the node has polled its sockets once more and this actor has
@@ -189,6 +201,7 @@ class node_actor : public loop_actor {
   };
 
   caf::error on_exception(const std::exception_ptr& thrown);
+  void run_without_message(kj::FunctionParam<void()> work);
   /// Returns the reference by which timers keep this actor alive, but only until it terminates.
   std::shared_ptr<caf::actor> timer_anchor();
   void receive(const frame& f, const dispatch_table& table,
@@ -206,6 +219,7 @@ class node_actor : public loop_actor {
   actor_key last_reply_key_;
   std::weak_ptr<caf::actor> timer_anchor_;
   std::vector<backlog_registration> backlogs_;
+  bool has_ended_ = false;  ///< True after on_exit(), or after a failure that a kill will follow.
 };
 
 /// Records in the node's metrics and log that the frame `f` was dropped. `reason` is a short

@@ -11,12 +11,12 @@ redis_client& client_table::add(std::shared_ptr<understudy::accepted_socket> soc
 
 void client_table::request_iteration() {
   if (iteration_timer_.is_running()) return;
-  const auto iterate = iteration_timer_.arm([this] { run_iteration_(); });
+  auto iterate = iteration_timer_.arm([this] { run_iteration_(); });
   const bool must_pause = std::exchange(pauses_, false);
   if (must_pause)
-    context_.after(std::chrono::microseconds{100}, iterate);
+    context_.after(std::chrono::microseconds{100}, std::move(iterate));
   else
-    context_.defer(iterate);
+    context_.in_next_round(std::move(iterate));
 }
 
 void client_table::mark_ready(redis_client& client) {

@@ -94,8 +94,8 @@ class client_table {
   /// Queues `client` for the broker's next pass over the input, if the client has input and no
   /// batch of commands in flight.
   void mark_ready(redis_client& client);
-  /// Delays the next iteration by a timer. An actor handles up to 1,000 messages in a row, so
-  /// iterations that follow each other directly keep the node from polling its sockets.
+  /// Delays the next iteration by a timer. A request takes several rounds of the event loop,
+  /// and would otherwise wait for one long iteration in each of them.
   void pause_once() { pauses_ = true; }
   void mark_dirty(redis_client& client);
 

@@ -5,9 +5,11 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <atomic>
 #include <fstream>
 #include <future>
 #include <latch>
+#include <stdexcept>
 #include <thread>
 
 namespace understudy {
@@ -171,6 +173,56 @@ TEST_F(Loop, RunsOtherActorsBeforeAfterPollCallbacks) {
                  }});
   EXPECT_EQ(order.get_future().get(), "deferred, passed on, polled");
   test::stop_actors(system, {one, two});
+}
+
+TEST_F(Loop, RunsTheOtherActorsBetweenTheRoundsOfOneActor) {
+  auto one = system.actors().spawn<worker>(a.node());
+  auto two = system.actors().spawn<worker>(a.node());
+  auto* self = caf::actor_cast<worker*>(one);
+  (void)thread_of(two);
+  std::promise<std::string> order;
+  std::string seen;  // accessed only on the loop's thread
+  post(one, task{[&] {
+         self->in_next_round([&] {
+           seen += "first, ";
+           post(two, task{[&] { seen += "other, "; }});
+           self->in_next_round([&] { order.set_value(seen + "second"); });
+         });
+       }});
+  EXPECT_EQ(order.get_future().get(), "first, other, second");
+  test::stop_actors(system, {one, two});
+}
+
+TEST_F(Loop, EndsAnActorThatThrowsInItsRoundBeforeItRunsAnythingElse) {
+  const auto one = system.actors().spawn<worker>(a.node());
+  auto* self = caf::actor_cast<worker*>(one);
+  one->attach_functor([to = events] { to->add("ended"); });
+  std::atomic<int> later_runs{0};
+  post(one, task{[&] {
+         self->in_next_round([&] {
+           self->defer([&] { ++later_runs; });
+           throw std::runtime_error{"broken"};
+         });
+         self->in_next_round([&] { ++later_runs; });
+       }});
+  ASSERT_TRUE(events->wait_for("ended"));
+  EXPECT_EQ(later_runs.load(), 0);
+  EXPECT_EQ(a.log->count("actor_failed"), 1u);
+}
+
+TEST_F(Loop, SkipsTheRoundOfAnActorThatHasQuit) {
+  const auto one = system.actors().spawn<worker>(a.node());
+  auto two = system.actors().spawn<worker>(a.node());
+  auto* self = caf::actor_cast<worker*>(one);
+  std::promise<bool> result;
+  bool has_run = false;  // accessed only on the loop's thread
+  post(one, task{[&] {
+         self->in_next_round([&] { has_run = true; });
+         post_after_poll(*system.loop(), two, task{[&] { result.set_value(has_run); }});
+         self->quit();
+       }});
+  EXPECT_FALSE(result.get_future().get());
+  test::stop_actors(system, {two});
 }
 
 TEST_F(Loop, RunsExecutorCompletionsOnTheLoopThread) {

@@ -41,10 +41,7 @@ bool node_context::has_node(node_id node) const {
 }
 
 std::int64_t node_context::cluster_time_ms() const {
-  // Use the own wall clock if it lies between the two medians of all clocks, and otherwise the
-  // nearer median.
-  const auto median = median_of(observed->clocks.readings(*ports.clock));
-  return std::clamp(ports.clock->wall_ms(), median.low_ms, median.high_ms);
+  return observed->clocks.cluster_time_ms(*ports.clock);
 }
 
 std::optional<std::int64_t> node_context::majority_time_ms() const {

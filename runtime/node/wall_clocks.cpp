@@ -37,15 +37,42 @@ void wall_clocks::record(node_id node, std::int64_t wall_ms, time_point now) {
   // Keep the largest offset of each window, which belongs to the message with the least delay.
   if (now - estimate.window_start >= window_length) estimate = {delta, estimate.delta_ms, now};
   estimate.delta_ms = std::max(estimate.delta_ms, delta);
+  sort_deltas();
 }
 
 void wall_clocks::forget(node_id node) {
   std::lock_guard lock{mutex_};
   peers_.erase(node);
+  sort_deltas();
+}
+
+void wall_clocks::sort_deltas() {
+  sorted_deltas_ms_.clear();
+  for (const auto& [node, estimate] : peers_) sorted_deltas_ms_.push_back(estimate.best_delta_ms());
+  std::ranges::sort(sorted_deltas_ms_);
+}
+
+std::int64_t wall_clocks::clock_estimate::best_delta_ms() const {
+  return std::max(delta_ms, previous_delta_ms);
 }
 
 std::int64_t wall_clocks::clock_estimate::wall_ms_at(time_point now) const {
-  return ms_of(now) + std::max(delta_ms, previous_delta_ms);
+  return ms_of(now) + best_delta_ms();
+}
+
+std::int64_t wall_clocks::cluster_time_ms(const clock& local_clock) const {
+  const auto own_ms = local_clock.wall_ms();
+  std::lock_guard lock{mutex_};
+  // It takes two other clocks to outvote the local one.
+  const auto count = sorted_deltas_ms_.size();
+  if (count < 2) return own_ms;
+
+  // These are the lower median if the local clock is the slowest of all, and the upper median if it
+  // is the fastest.
+  const auto now_ms = ms_of(local_clock.now());
+  const auto low_ms = now_ms + sorted_deltas_ms_[count / 2 - 1];
+  const auto high_ms = now_ms + sorted_deltas_ms_[count - count / 2];
+  return std::clamp(own_ms, low_ms, high_ms);
 }
 
 std::vector<std::int64_t> wall_clocks::readings(const clock& local_clock) const {

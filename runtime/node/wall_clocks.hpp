@@ -47,6 +47,9 @@ class wall_clocks {
   /// Returns the current readings in milliseconds of all known wall clocks, including the local
   /// clock.
   std::vector<std::int64_t> readings(const clock& local_clock) const;
+  /// Returns the local wall clock if it lies between the two medians of readings(), and otherwise
+  /// the nearer median. Every batch of requests needs this time, so the call sorts nothing.
+  std::int64_t cluster_time_ms(const clock& local_clock) const;
   /// Returns how many milliseconds the clock of `node` is ahead of the median of the other clocks.
   /// The null id denotes the local node. A negative result means that the clock is behind. Returns
   /// 0 if the clock of `node` is unknown or no other clock is known.
@@ -61,11 +64,15 @@ class wall_clocks {
     std::int64_t previous_delta_ms;
     time_point window_start;
 
+    std::int64_t best_delta_ms() const;
     std::int64_t wall_ms_at(time_point now) const;
   };
 
+  void sort_deltas();
+
   mutable std::mutex mutex_;
   std::map<node_id, clock_estimate> peers_;
+  std::vector<std::int64_t> sorted_deltas_ms_;  ///< The best_delta_ms() of all `peers_`.
 };
 
 }  // namespace understudy

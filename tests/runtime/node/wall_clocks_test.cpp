@@ -6,6 +6,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 namespace understudy {
 namespace {
 
@@ -60,6 +62,26 @@ TEST_F(WallClocks, DistinguishDelayedMessageFromClockThatIsBehind) {
     record_reading(b, -4'000);
   }
   EXPECT_EQ(offset_of(b), -4'000);
+}
+
+TEST_F(WallClocks, ClampTheLocalClockToTheMediansOfAllReadings) {
+  const auto check_all_local_offsets = [this] {
+    for (local_clock.offset_ms = -550; local_clock.offset_ms < 600; local_clock.offset_ms += 100) {
+      const auto median = median_of(clocks.readings(local_clock));
+      EXPECT_EQ(clocks.cluster_time_ms(local_clock),
+                std::clamp(local_clock.wall_ms(), median.low_ms, median.high_ms));
+    }
+  };
+  node_id last = b;
+  for (const std::int64_t ahead_ms : {300, -200, 0, 500, -400, 100}) {
+    check_all_local_offsets();
+    last = last.next();
+    record_reading(last, ahead_ms);
+  }
+  for (; last != b; last = last.previous()) {
+    check_all_local_offsets();
+    clocks.forget(last);
+  }
 }
 
 TEST_F(WallClocks, IgnoreImplausibleReadings) {

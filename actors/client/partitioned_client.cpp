@@ -119,40 +119,27 @@ partitioned_client::partition_state& partitioned_client::get_or_create_partition
   auto settings = options_;
   settings.partition = {partition, partitions_};
   settings.target = replica_key(settings.service, {partition, partitions_});
-  partition_by_replica_.emplace(settings.target, partition);
   found.client = service_client::make(
       node_, host_, key_, settings,
       [weak = weak_from_this(), partition](request_sequence inner_sequence, const outcome& result) {
         if (auto self = weak.lock()) self->on_partition_outcome(partition, inner_sequence, result);
       });
-  found.handlers = found.client->handlers();
+  client_by_replica_.emplace(settings.target, found.client.get());
   return found;
 }
 
 std::vector<typed_handler> partitioned_client::handlers() {
-  auto forward = [self = shared_from_this()](const frame& f, const sender& from) {
-    self->dispatch(f, from);
-  };
-  std::vector<typed_handler> all{
-      on_frame<message::SessionOpened>(forward), on_frame<message::ReplyBatch>(forward),
-      on_frame<message::WriteAck>(forward), on_frame<message::LeaderChanged>(forward)};
-  // Other clients of the same host receive the same types of frames.
-  for (auto& each : all) each.is_shared = true;
-  return all;
+  return service_client::forwarding_handlers(
+      [self = shared_from_this()](const frame& f, const sender& from) { self->dispatch(f, from); });
 }
 
 /// Passes a frame to the client of the sender's partition. Ignores frames from replicas that this
 /// client has not contacted, because those frames are for other clients of the same host.
 void partitioned_client::dispatch(const frame& f, const sender& from) {
-  const auto it = partition_by_replica_.find(from.actor);
-  if (it == partition_by_replica_.end()) return;
+  const auto it = client_by_replica_.find(from.actor);
+  if (it == client_by_replica_.end()) return;
   const request_meter::scope outcomes{*meter_};
-
-  // Look up the handlers in each iteration, because a callback may add a partition to the map.
-  for (std::size_t i = 0; i < partition_states_.at(it->second).handlers.size(); ++i) {
-    const auto handler = partition_states_.at(it->second).handlers[i];
-    if (handler.type == f.type()) return handler.run(f, from);
-  }
+  it->second->receive(f, from);
 }
 
 // -- Submitting

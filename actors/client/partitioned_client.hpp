@@ -121,7 +121,6 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
  private:
   struct partition_state {
     std::shared_ptr<service_client> client;
-    std::vector<typed_handler> handlers;
     /// Maps each request's sequence number in the per-partition `client` to the number that
     /// `partitioned_client::submit` returned for the request.
     std::unordered_map<request_sequence, request_sequence> sequence_map;
@@ -177,7 +176,8 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   outcome_callback on_outcome_;
   std::shared_ptr<request_meter> meter_;
   std::unordered_map<std::uint32_t, partition_state> partition_states_;
-  std::unordered_map<actor_key, std::uint32_t> partition_by_replica_;
+  /// The clients in `partition_states_`, which are never removed.
+  std::unordered_map<actor_key, service_client*> client_by_replica_;
   std::unordered_map<request_sequence, scatter_request> scatters_;
   request_sequence next_sequence_{1};
   std::size_t pending_count_ = 0;

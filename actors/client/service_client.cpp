@@ -145,28 +145,42 @@ service_client::service_client(node_ptr node, caf::actor host, actor_key key, op
                                                [this] { return batches_.request_count(); })) {}
 
 std::vector<typed_handler> service_client::handlers() {
-  auto self = shared_from_this();
-  // Several clients can share a host. The sender's key separates the clients of different services.
-  // Session ids and nonces separate the clients of one service.
-  const auto replica = channel_.destination();
-  std::vector<typed_handler> result{
-      on<message::SessionOpened>([self, replica](auto reply, const sender& from) {
-        if (from.actor == replica) self->on_session_opened(reply);
-      }),
-      on_frame<message::ReplyBatch>([self, replica](const frame& replies, const sender& from) {
-        if (from.actor == replica) self->on_reply_frame(replies, from);
-      }),
-      on<message::WriteAck>([self, replica](auto ack, const sender& from) {
-        if (from.actor != replica) return;
-        self->coordinator_.record_ack(ack, from);
-        self->release_acknowledged();
-      }),
-      on<message::LeaderChanged>([self, replica](auto notice, const sender& from) {
-        if (from.actor == replica) self->on_leader_changed(notice, from.epoch);
-      }),
-  };
-  for (auto& handler : result) handler.is_shared = true;
-  return result;
+  // The sender's key separates the clients of different services in one host. Session ids and
+  // nonces separate the clients of one service.
+  return forwarding_handlers([self = shared_from_this()](const frame& f, const sender& from) {
+    if (from.actor == self->channel_.destination()) self->receive(f, from);
+  });
+}
+
+std::vector<typed_handler> service_client::forwarding_handlers(
+    const std::function<void(const frame&, const sender&)>& receiver) {
+  std::vector<typed_handler> all;
+  // Other clients of the same host receive the same types of frames.
+  for (const auto type :
+       {capnp::typeId<message::SessionOpened>(), capnp::typeId<message::ReplyBatch>(),
+        capnp::typeId<message::WriteAck>(), capnp::typeId<message::LeaderChanged>()})
+    all.push_back({.type = type, .run = receiver, .is_shared = true});
+  return all;
+}
+
+void service_client::receive(const frame& received, const sender& from) {
+  opened_frame opened{received};
+  switch (received.type()) {
+    case capnp::typeId<message::SessionOpened>():
+      on_session_opened(opened.body<message::SessionOpened>());
+      break;
+    case capnp::typeId<message::ReplyBatch>():
+      on_reply_frame(received, opened.body<message::ReplyBatch>(), from);
+      break;
+    case capnp::typeId<message::WriteAck>():
+      coordinator_.record_ack(opened.body<message::WriteAck>(), from);
+      release_acknowledged();
+      break;
+    case capnp::typeId<message::LeaderChanged>():
+      on_leader_changed(opened.body<message::LeaderChanged>(), from.epoch);
+      break;
+    default: break;
+  }
 }
 
 // -- Sending
@@ -374,18 +388,18 @@ void service_client::restart_in_current_session(pending_batch& batch) {
 
 /// Handles a ReplyBatch. Its replies count at once, unless this client must first collect the
 /// acknowledgements of a write quorum.
-void service_client::on_reply_frame(const frame& replies, const sender& from) {
-  opened_frame opened{replies};
-  const auto header = opened.body<message::ReplyBatch>();
-
-  // A request that waits for its turn at the replica is not lost, so a retry would only add load.
-  for (const auto sequence : header.getWaiting()) {
-    auto* batch = batches_.find({sequence});
-    if (batch && batch->session.value == header.getSession())
-      batch->attempts.postpone_retry(channel_.now());
+void service_client::on_reply_frame(const frame& replies, message::ReplyBatch::Reader header,
+                                    const sender& from) {
+  if (header.hasWaiting()) {
+    // A request that waits for its turn at the replica is not lost, so a retry would only add load.
+    for (const auto sequence : header.getWaiting()) {
+      auto* batch = batches_.find({sequence});
+      if (batch && batch->session.value == header.getSession())
+        batch->attempts.postpone_retry(channel_.now());
+    }
+    // Requests that wait for their turn show overload, which must not make the node unready.
+    channel_.node().observed->failures.record_response(group_);
   }
-  // Requests that wait for their turn show overload, which must not make the node unready.
-  if (header.hasWaiting()) channel_.node().observed->failures.record_response(group_);
 
   if (header.getAcksRequired() == 0) {
     on_replies(header, from);

@@ -86,6 +86,11 @@ class service_client : public std::enable_shared_from_this<service_client> {
 
   /// Returns the handlers that the host must add to its dispatch table.
   std::vector<typed_handler> handlers();
+  /// Returns handlers that pass each type of frame that a client receives to `receiver`.
+  static std::vector<typed_handler> forwarding_handlers(
+      const std::function<void(const frame&, const sender&)>& receiver);
+  /// Handles a frame of one of those types, which must come from `options::target`.
+  void receive(const frame& received, const sender& from);
 
   /// Submits `count` requests as one batch. The outcome callback runs before this function returns
   /// only if the client is overloaded or rejects the options.
@@ -122,7 +127,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
   void restart_in_current_session(pending_batch& batch);
 
   // Replies and outcomes
-  void on_reply_frame(const frame& replies, const sender& from);
+  void on_reply_frame(const frame& replies, message::ReplyBatch::Reader header, const sender& from);
   void release_acknowledged();
   void on_replies(message::ReplyBatch::Reader replies, const sender& from);
   void on_rejection(pending_batch& batch, message::ReplyBatch::Reader replies,

@@ -227,11 +227,12 @@ request_sequence service_client::submit(
                             .default_acknowledge = options_.acknowledge};
   batch.encoded = encode_batch(channel_.make_envelope(/*overtakes=*/true), batch, header,
                                batch_options, fill, words_hint);
-  batch.deadline = channel_.now() + batch.timeout + transfer_time(batch.encoded.size());
+  const auto now = channel_.now();
+  batch.deadline = now + batch.timeout + transfer_time(batch.encoded.size());
 
   // Make the first attempt. tick() makes the others.
   schedule_early_timeout(batch);
-  send(batches_.add(std::move(batch)));
+  send(batches_.add(std::move(batch)), now);
 
   // An idle client has stopped its ticks, and its subscription may have been lost since.
   if (!tick_scheduled_) {
@@ -242,11 +243,10 @@ request_sequence service_client::submit(
 }
 
 /// Makes one attempt, unless the batch is complete, waits for a session, or is a poison request.
-void service_client::send(pending_batch& batch) {
+void service_client::send(pending_batch& batch, time_point now) {
   if (batch.needs_session && batch.session.is_none()) return;
   if (batch.is_complete() || batch.attempts.is_poison()) return;
   if (needs_new_authorization(channel_.node(), batch)) return;  // tick() rejects the batch.
-  const auto now = channel_.now();
   batch.attempts.record_send(now, transmit(batch) == errc::none);
 }
 
@@ -320,7 +320,7 @@ void service_client::on_leader_changed(message::LeaderChanged::Reader notice, ep
   // same leader is not sent again, because a second attempt would make a rejection inconclusive.
   for (auto& batch : batches_) {
     const bool follows_leader = batch.route.executor.is_none();
-    if ((changed && follows_leader) || !batch.attempts.was_sent()) send(batch);
+    if ((changed && follows_leader) || !batch.attempts.was_sent()) send(batch, channel_.now());
   }
 }
 
@@ -381,7 +381,7 @@ void service_client::restart_in_current_session(pending_batch& batch) {
   batch.session = session_.id();
   batch.attempts.restart();
   rebuild_frame(batch);
-  send(batch);
+  send(batch, channel_.now());
 }
 
 // -- Replies and outcomes
@@ -585,7 +585,7 @@ void service_client::retry_or_give_up(pending_batch& batch, time_point now) {
                        failure_outcome(outcome_kind::rejected, message::Reason::RIGHTS_WITHDRAWN,
                                        rights_withdrawn_text));
   else
-    send(batch);
+    send(batch, now);
 }
 
 void service_client::time_out(pending_batch& batch) {

@@ -113,7 +113,7 @@ class service_client : public std::enable_shared_from_this<service_client> {
                  outcome_callback on_outcome);
 
   // Sending
-  void send(pending_batch& batch);
+  void send(pending_batch& batch, time_point now);
   errc transmit(pending_batch& batch);
   write_route choose_route(const pending_batch& batch, std::size_t bytes) const;
   void rebuild_frame(pending_batch& batch);

@@ -19,7 +19,6 @@
 #include <kj/exception.h>
 
 #include <algorithm>
-#include <map>
 #include <utility>
 
 namespace understudy {
@@ -124,6 +123,7 @@ partitioned_client::partition_state& partitioned_client::get_or_create_partition
       [weak = weak_from_this(), partition](request_sequence inner_sequence, const outcome& result) {
         if (auto self = weak.lock()) self->on_partition_outcome(partition, inner_sequence, result);
       });
+  found.first_inner_sequence = found.client->next_sequence();
   client_by_replica_.emplace(settings.target, found.client.get());
   return found;
 }
@@ -151,7 +151,7 @@ request_sequence partitioned_client::submit(std::size_t count, const fill_functi
   // The meter must know the requests first, because a rejection is reported at once.
   const request_meter::scope rejections{*meter_};
   const auto first =
-      partitions_ == 1 ? get_or_create_partition(0).client->next_sequence() : next_sequence_;
+      partitions_ == 1 ? partition_states_.at(0).client->next_sequence() : next_sequence_;
   meter_->begin(first, count, series);
   if (!series.empty()) return route_and_submit(count, fill, route, words_hint, request_options);
 
@@ -185,7 +185,14 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
                                                       const route_function& route,
                                                       std::size_t words_hint,
                                                       const submit_options& request_options) {
-  if (partitions_ == 1) return submit_unpartitioned(count, fill, words_hint, request_options);
+  // The only service_client assigns the sequence numbers and enforces `pending_max` by itself.
+  if (partitions_ == 1) {
+    const auto untagged = untag_tokens(/*partition=*/0, request_options);
+    return partition_states_.at(0).client->submit(
+        count, fill, proportional_words(words_hint, /*part=*/1, /*whole=*/1),
+        untagged ? *untagged : request_options);
+  }
+
   const auto first = next_sequence_;
   next_sequence_.value += count;
   const auto sequence_at = [first](std::size_t i) { return request_sequence{first.value + i}; };
@@ -203,8 +210,8 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
   // Sort the requests into one batch per partition. A scatter joins every batch if later requests
   // must not overtake it (`keeps_pipelines`). Otherwise it joins only the first; see
   // start_scatter().
-  std::map<std::uint32_t, std::vector<std::size_t>> batches;  // The positions, by partition.
-  std::size_t copies = 0;  // The number of requests in all batches together.
+  std::vector<routed_position> routed;
+  routed.reserve(count);
   for (std::size_t i = 0; i < count; ++i) {
     request_route placement;
     try {
@@ -226,54 +233,57 @@ request_sequence partitioned_client::route_and_submit(std::size_t count, const f
     ++pending_count_;
     const auto begin = is_scatter ? 0 : placement.partition;
     const auto end = is_scatter && options_.keeps_pipelines ? partitions_ : begin + 1;
-    for (auto partition = begin; partition < end; ++partition) batches[partition].push_back(i);
-    copies += end - begin;
+    for (auto partition = begin; partition < end; ++partition) routed.push_back({partition, i});
   }
+  std::ranges::sort(routed);
 
-  for (const auto& [partition, positions] : batches)
-    submit_to_partition(partition, positions, first, fill,
-                        proportional_words(words_hint, positions.size(), copies), request_options);
+  for (auto begin = routed.begin(); begin != routed.end();) {
+    const auto end = std::find_if(begin, routed.end(), [begin](const routed_position& each) {
+      return each.partition != begin->partition;
+    });
+    const std::span<const routed_position> batch{begin, end};
+    submit_to_partition(batch, first, fill,
+                        proportional_words(words_hint, batch.size(), routed.size()),
+                        request_options);
+    begin = end;
+  }
   return first;
 }
 
-/// Passes the batch directly to the only service_client, which assigns the sequence numbers and
-/// enforces `pending_max`.
-request_sequence partitioned_client::submit_unpartitioned(std::size_t count,
-                                                          const fill_function& fill,
-                                                          std::size_t words_hint,
-                                                          submit_options request_options) {
-  auto& token = request_options.reads.min_vector;
-  token = untag_for_partition(/*partition=*/0, token);
-  return get_or_create_partition(0).client->submit(
-      count, fill, proportional_words(words_hint, /*part=*/1, /*whole=*/1), request_options);
-}
-
-void partitioned_client::submit_to_partition(std::uint32_t partition,
-                                             const std::vector<std::size_t>& positions,
+/// Submits `requests` as one batch. There must be at least one, and all must have one partition.
+void partitioned_client::submit_to_partition(std::span<const routed_position> requests,
                                              request_sequence first, const fill_function& fill,
                                              std::size_t words_hint,
-                                             submit_options request_options) {
+                                             const submit_options& request_options) {
+  const auto partition = requests.front().partition;
   auto& to = get_or_create_partition(partition);
-
-  // The caller's tokens name one partition, and mean nothing in the log of another.
-  request_options.reads.min_vector =
-      untag_for_partition(partition, request_options.reads.min_vector);
-  auto& after = request_options.reads.min_index;
-  if (!after.is_none()) {
-    const auto requested_index =
-        partition_of_token(after) == partition ? index_of_token(after) : log_index{};
-    after = std::max(requested_index, to.highest_index);
-  }
+  const auto untagged = untag_tokens(partition, request_options);
 
   // Record the numbers before submitting, because a rejection is reported at once.
-  const auto inner_sequence = to.client->next_sequence();
-  for (std::size_t i = 0; i < positions.size(); ++i)
-    to.sequence_map.emplace(request_sequence{inner_sequence.value + i},
-                            request_sequence{first.value + positions[i]});
+  for (const auto& each : requests) to.outer_sequences.push_back({first.value + each.position});
   (void)to.client->submit(
-      positions.size(),
-      [&](std::size_t i, message::Request::Builder request) { fill(positions[i], request); },
-      words_hint, request_options);
+      requests.size(),
+      [&](std::size_t i, message::Request::Builder out) { fill(requests[i].position, out); },
+      words_hint, untagged ? *untagged : request_options);
+}
+
+/// Translates the caller's tokens for `partition`, which must have a client. They name one
+/// partition, and mean nothing in the log of another. Returns nullopt if there are no such tokens.
+std::optional<submit_options> partitioned_client::untag_tokens(std::uint32_t partition,
+                                                               const submit_options& tagged) const {
+  const auto after = tagged.reads.min_index;
+  const bool has_tagged_index = partitions_ > 1 && !after.is_none();
+  if (!has_tagged_index && tagged.reads.min_vector.empty()) return std::nullopt;
+
+  auto untagged = tagged;
+  untagged.reads.min_vector = untag_for_partition(partition, tagged.reads.min_vector);
+  if (has_tagged_index) {
+    const auto requested_index =
+        partition_of_token(after) == partition ? index_of_token(after) : log_index{};
+    untagged.reads.min_index =
+        std::max(requested_index, partition_states_.at(partition).highest_index);
+  }
+  return untagged;
 }
 
 // -- Outcomes
@@ -291,10 +301,13 @@ void partitioned_client::on_partition_outcome(std::uint32_t partition,
 
   // Translate the partition's sequence number to the one that the caller knows.
   auto& from = partition_states_.at(partition);
-  const auto it = from.sequence_map.find(inner_sequence);
-  if (it == from.sequence_map.end()) return;
-  const auto sequence = it->second;
-  from.sequence_map.erase(it);
+  auto& outer = from.outer_sequences;
+  const auto sequence =
+      std::exchange(outer.at(inner_sequence.value - from.first_inner_sequence.value), {});
+  while (!outer.empty() && outer.front().is_none()) {
+    outer.pop_front();
+    from.first_inner_sequence = from.first_inner_sequence.next();
+  }
   from.highest_index = std::max(from.highest_index, result.index);
 
   const auto entry = scatters_.find(sequence);
@@ -385,9 +398,11 @@ void partitioned_client::submit_to_other_partitions(request_sequence sequence,
 
   // Partition 0 was the canary. Each other partition gets a batch of this one request.
   constexpr std::size_t header_words = 64;
-  for (std::uint32_t partition = 1; partition < partitions_; ++partition)
-    submit_to_partition(partition, /*positions=*/{0}, sequence, fill,
-                        header_words + request.totalSize().wordCount, request_options);
+  for (std::uint32_t partition = 1; partition < partitions_; ++partition) {
+    const routed_position only{.partition = partition, .position = 0};
+    submit_to_partition({&only, 1}, sequence, fill, header_words + request.totalSize().wordCount,
+                        request_options);
+  }
 }
 
 void partitioned_client::collect_reply(scatter_request& scatter, std::uint32_t partition,

@@ -23,6 +23,8 @@
 #include "runtime/core/users/share_holder.hpp"
 #include "runtime/node/telemetry/request_result.hpp"
 
+#include <deque>
+#include <span>
 #include <unordered_map>
 
 #include "messages/request.capnp.h"  // IWYU pragma: export
@@ -121,10 +123,17 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
  private:
   struct partition_state {
     std::shared_ptr<service_client> client;
-    /// Maps each request's sequence number in the per-partition `client` to the number that
-    /// `partitioned_client::submit` returned for the request.
-    std::unordered_map<request_sequence, request_sequence> sequence_map;
+    /// The numbers that partitioned_client::submit() has returned for the requests of `client`,
+    /// from its oldest pending request on. None for a request that has an outcome.
+    std::deque<request_sequence> outer_sequences;
+    request_sequence first_inner_sequence;  ///< The number that `client` has for the first of them.
     log_index highest_index;  ///< The highest log index in any outcome from the partition.
+  };
+  /// One request of a call of submit(), on its way to one partition.
+  struct routed_position {
+    std::uint32_t partition = 0;
+    std::size_t position = 0;  ///< The index of the request in that call.
+    friend auto operator<=>(const routed_position&, const routed_position&) = default;
   };
   /// The progress of a request that all partitions execute.
   struct scatter_request {
@@ -152,11 +161,11 @@ class partitioned_client : public std::enable_shared_from_this<partitioned_clien
   void deliver(request_sequence sequence, const outcome& result);
   partition_state& get_or_create_partition(std::uint32_t partition);
   void reject(request_sequence sequence, message::Reason reason, std::string text);
-  request_sequence submit_unpartitioned(std::size_t count, const fill_function& fill,
-                                        std::size_t words_hint, submit_options request_options);
-  void submit_to_partition(std::uint32_t partition, const std::vector<std::size_t>& positions,
-                           request_sequence first, const fill_function& fill,
-                           std::size_t words_hint, submit_options request_options);
+  void submit_to_partition(std::span<const routed_position> requests, request_sequence first,
+                           const fill_function& fill, std::size_t words_hint,
+                           const submit_options& request_options);
+  std::optional<submit_options> untag_tokens(std::uint32_t partition,
+                                             const submit_options& tagged) const;
   void on_partition_outcome(std::uint32_t partition, request_sequence inner_sequence,
                             const outcome& result);
   void report_outcome(request_sequence sequence, const outcome& result, std::uint32_t partition);

@@ -176,6 +176,24 @@ TEST_F(PartitionedClient, SendsOneOrderedBatchPerPartition) {
   EXPECT_EQ(client_->pending_count(), 0u);
 }
 
+TEST_F(PartitionedClient, MatchesOutcomesThatOvertakeEachOther) {
+  const auto slow = submit({{.partition = 1}, {.partition = 0}, {.partition = 1}});
+  const auto slow_batch = batches_[1].back();
+  const auto fast = submit({{.partition = 1}});
+  reply_from(1, message::Outcome::DONE, "fast");
+  batches_[1].push_back(slow_batch);
+  reply_from(1, message::Outcome::DONE, "slow");
+  reply_from(1, message::Outcome::DONE, "duplicate");
+  const auto last = submit({{.partition = 1}});
+  reply_from(1, message::Outcome::DONE, "last");
+
+  ASSERT_EQ(outcomes_.size(), 4u);
+  EXPECT_EQ(outcomes_.at(slow).reply, "slow");
+  EXPECT_EQ(outcomes_.at(slow + 2).reply, "slow");
+  EXPECT_EQ(outcomes_.at(fast).reply, "fast");
+  EXPECT_EQ(outcomes_.at(last).reply, "last");
+}
+
 TEST_F(PartitionedClient, RejectsUnroutableRequest) {
   const auto first = submit({{.error = "why"}, {.partition = 1}});
   ASSERT_TRUE(outcomes_.contains(first));

@@ -101,6 +101,13 @@ class gateway final : public node_actor {
     return request.body->getRoot<capnp::AnyPointer>().asReader();
   }
 
+  /// Returns an upper bound on the size of the body. The exact size would take a pass over it.
+  static std::size_t body_words_of(const execute_request& request) {
+    std::size_t words = 0;
+    for (const auto segment : request.body->getSegmentsForOutput()) words += segment.size();
+    return words;
+  }
+
   /// Ends a graceful shutdown once all requests have their outcome. The tasks that the callbacks
   /// have posted run first.
   void quit_if_drained() {
@@ -112,7 +119,7 @@ class gateway final : public node_actor {
                                const execute_request& request) {
     // A series of ordered calls must stay in one batch. It starts a new one, and is never split.
     if (group.empty() || group.back()->flow.followers > 0) return false;
-    const bool is_large = body_of(request).targetSize().wordCount > gateway_shared_words_max;
+    const bool is_large = body_words_of(request) > gateway_shared_words_max;
     return is_large || request.flow.followers > 0 ||
            !may_share_batch(group.front()->options, request.options);
   }
@@ -135,13 +142,14 @@ class gateway final : public node_actor {
 
   /// Submits `requests` as one batch. See may_share_batch().
   void submit(const std::vector<const execute_request*>& requests) {
-    // Estimate the size of the frame, and choose how each request is traced and counted.
-    std::size_t words = 64;
+    // Estimate the size of the frame, and choose how each request is traced and counted. The
+    // client adds the size of the batch's fixed fields.
+    std::size_t words = requests.front()->options.reads.min_vector.size() / sizeof(capnp::word);
     std::vector<request_series> series;
     series.reserve(requests.size());
     std::map<std::size_t, observed_call> observed;  // By position.
     for (const auto* each : requests) {
-      words += 16 + body_of(*each).targetSize().wordCount;
+      words += 16 + body_words_of(*each);
       if (auto call = observe_call(node(), options_.service, *each))
         observed.emplace(series.size(), std::move(*call));
       // The client does not count a request with a late reply, because observe_call() does that.

@@ -14,19 +14,17 @@ namespace {
 
 using understudy::message::Reason;
 
-/// Returns the durability and the read consistency for a command of `client`.
-understudy::submit_options submit_options_for(const session& client, bool read_only,
-                                              bool leaderless) {
-  understudy::submit_options options{.acknowledge = client.acknowledge};
+/// Returns the read consistency for a command of `client`.
+understudy::read_policy read_policy_for(const session& client, bool read_only, bool leaderless) {
   // Only a leaderless service applies a weak read level to writes. Elsewhere, a stale read after
   // WATCH could make EXEC write a value that is derived from older data than WATCH has seen.
   if (!leaderless && !client.reads.allows_writes() && (!read_only || client.watched.size() > 0))
-    return options;
-  options.reads = client.reads;
-  if (options.reads.mode != understudy::read_policy::kind::bounded) return options;
-  options.reads.min_index = client.seen_index;
-  options.reads.min_vector = client.seen_versions;
-  return options;
+    return {};
+  auto reads = client.reads;
+  if (reads.mode != understudy::read_policy::kind::bounded) return reads;
+  reads.min_index = client.seen_index;
+  reads.min_vector = client.seen_versions;
+  return reads;
 }
 
 /// Returns a flow for each command, with a subflow for each connection.
@@ -39,10 +37,9 @@ understudy::request_source flow_of(client_id id, const session& client,
           .sender = client.sender()};
 }
 
-/// Ignores `reads.min_index`, because a batch uses the maximum over its commands.
-bool can_share_batch(const understudy::submit_options& x, const understudy::submit_options& y) {
-  return x.acknowledge == y.acknowledge && x.reads.mode == y.reads.mode &&
-         x.reads.staleness == y.reads.staleness && x.reads.min_vector == y.reads.min_vector;
+/// Ignores `min_index`, because a batch uses the maximum over its commands.
+bool can_share_batch(const understudy::read_policy& x, const understudy::read_policy& y) {
+  return x.mode == y.mode && x.staleness == y.staleness && x.min_vector == y.min_vector;
 }
 
 }  // namespace
@@ -107,7 +104,7 @@ bool request_batcher::add(request_origin origin, connection& source,
   if (!route.error.empty() && !origin.is_scan) return false;
   const bool read_only =
       origin.is_scan || origin.is_keyspace || source.current_command().has(command::readonly);
-  adopt_options(submit_options_for(source.client_session(), read_only, leaderless_));
+  adopt_options(source.client_session(), read_only);
   if (executed != nullptr) {
     open_.transactions.emplace(open_.origins.size(), executed);
     open_.words += executed->size_in_words();
@@ -137,10 +134,16 @@ bool request_batcher::add(request_origin origin, connection& source,
 
 /// A flush here never splits the commands of one client, because a client's options do not change
 /// while the client has commands in flight.
-void request_batcher::adopt_options(understudy::submit_options options) {
-  if (!can_share_batch(open_.options, options)) flush();
-  options.reads.min_index = std::max(options.reads.min_index, open_.options.reads.min_index);
-  open_.options = options;
+void request_batcher::adopt_options(const session& client, bool read_only) {
+  auto reads = read_policy_for(client, read_only, leaderless_);
+  auto& shared = open_.options;
+  if (shared.acknowledge == client.acknowledge && can_share_batch(shared.reads, reads)) {
+    shared.reads.min_index = std::max(shared.reads.min_index, reads.min_index);
+    return;
+  }
+  flush();
+  shared.acknowledge = client.acknowledge;
+  shared.reads = std::move(reads);
 }
 
 void request_batcher::fill_request(std::size_t position,
@@ -182,10 +185,11 @@ void request_batcher::flush() {
   const auto count = open_.origins.size();
   // A leaderless service retries a batch at another replica only if the batch is read-only.
   open_.options.read_only = leaderless_ && !open_.has_writes;
+  const auto overwritten = find_overwritten();
   submitting_ = true;
   const auto first = service_->submit(
       count,
-      [this, overwritten = find_overwritten()](std::size_t i, auto request) {
+      [&](std::size_t i, auto request) {
         fill_request(i, request);
         open_.flows[i].write_to(request);
         request.setCacheReply(i < overwritten.size() && overwritten[i]);

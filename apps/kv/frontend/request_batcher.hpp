@@ -109,7 +109,7 @@ class request_batcher {
     std::size_t bytes;
   };
 
-  void adopt_options(understudy::submit_options options);
+  void adopt_options(const session& client, bool read_only);
   void fill_request(std::size_t position, understudy::message::Request::Builder request) const;
   std::vector<bool> find_overwritten() const;
 

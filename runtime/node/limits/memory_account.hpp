@@ -127,7 +127,7 @@ class memory_claim {
   /// result is at least the guaranteed share of one replica.
   std::size_t limit() const;
   /// Returns true if the buffer must shed load. Other claims can cause that by growing.
-  bool is_exceeded() const { return bytes_ > limit(); }
+  bool is_exceeded() const { return bytes_ > 0 && bytes_ > limit(); }
   /// See memory_account::bound().
   std::size_t bound() const { return bound_; }
   /// Returns the account, which lives at least as long as the claim.

@@ -166,6 +166,9 @@ void socket_server::account(accepted_socket& socket) {
 }
 
 void socket_server::enforce_memory_budget() {
+  // This function runs after each read and write. What is guaranteed needs no look at the pool.
+  const auto guaranteed = std::min(buffer_memory_.account().guaranteed(), buffer_memory_.bound());
+  if (buffer_bytes() <= std::min(guaranteed, options_.buffer_bytes_max)) return;
   if (buffer_bytes() <= buffer_bytes_max()) return;
 
   // Freeing unused buffers may suffice, in which case no socket is selected below.

@@ -4,8 +4,28 @@
 #include "apps/kv/resp/inline_words.hpp"
 
 #include <algorithm>
+#include <optional>
 
 namespace kv {
+
+namespace {
+
+/// Returns the length of a bulk string, or nullopt unless Redis accepts `digits` as one. Each
+/// argument has a length, so this function avoids the generality of parse_integer().
+std::optional<std::size_t> parse_bulk_length(std::string_view digits) {
+  constexpr std::size_t redis_max = 512 << 20;
+  const bool has_leading_zero = digits.size() > 1 && digits.front() == '0';
+  if (digits.empty() || has_leading_zero) return std::nullopt;
+  std::size_t length = 0;
+  for (const char digit : digits) {
+    if (digit < '0' || digit > '9' || length > redis_max / 10) return std::nullopt;
+    length = 10 * length + static_cast<std::size_t>(digit - '0');
+  }
+  if (length > redis_max) return std::nullopt;
+  return length;
+}
+
+}  // namespace
 
 resp_parser::result resp_parser::next(std::span<char> input, bool unauthenticated) {
   unauthenticated_ = unauthenticated;
@@ -124,15 +144,15 @@ resp_parser::result resp_parser::parse_header(std::span<const char> input) {
     if (first != '\0') text += std::string{first == '\r' || first == '\n' ? ' ' : first} + "'";
     return fail(std::move(text));
   }
-  const auto size = parse_integer(line.substr(1));
-  constexpr std::int64_t redis_max = 512 << 20;
-  if (!size || *size < 0 || *size > redis_max) return fail("invalid bulk length");
-  if (unauthenticated_ && *size > unauthenticated_bytes_max)
+  line.remove_prefix(1);
+  const auto size = parse_bulk_length(line);
+  if (!size) return fail("invalid bulk length");
+  if (unauthenticated_ && *size > std::size_t{unauthenticated_bytes_max})
     return fail("unauthenticated bulk length");
-  if (static_cast<std::uint64_t>(*size) > limits::value_bytes)
+  if (*size > limits::value_bytes)
     return fail("invalid bulk length: a string is limited to " +
                 std::to_string(limits::value_bytes) + " bytes");
-  bulk_bytes_ = static_cast<std::size_t>(*size);
+  bulk_bytes_ = *size;
   // `line_bytes_max` leaves room for the RESP headers.
   if (position_ - start_ + bulk_bytes_ > bytes_max_ + line_bytes_max)
     return fail("a command is limited to " + std::to_string(bytes_max_) + " bytes");

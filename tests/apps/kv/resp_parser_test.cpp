@@ -91,7 +91,11 @@ TEST(RespParser, RejectsMalformedAndOversizedInputEarly) {
   const rejection rejections[] = {
       {"*1\r\n$629145600\r\n", "invalid bulk length"},
       {"*1\r\n$99999999999999999999\r\n", "invalid bulk length"},
+      {"*1\r\n$536870913\r\n", "invalid bulk length"},
+      {"*1\r\n$18446744073709551617\r\n", "invalid bulk length"},
       {"*1\r\n$-1\r\n", "invalid bulk length"},
+      {"*1\r\n$01\r\n", "invalid bulk length"},
+      {"*1\r\n$1x\r\n", "invalid bulk length"},
       {"*1\r\n$\r\n", "invalid bulk length"},
       {"*1048577\r\n", "invalid multibulk length"},
       {"*99999999999\r\n", "invalid multibulk length"},

@@ -104,11 +104,13 @@ void handle_submit_batch(leader_actor* self, const frame& encoded, const sender&
 
   // During a transfer, execute_slice() only redirects the batch. Do that at once, so that the
   // client does not wait behind the queued batches.
-  opened_frame opened{encoded};
-  if (const auto batch = opened.body<message::SubmitBatch>(); redirects(self, batch)) {
-    whole_batch slice{batch, from};
-    execute_slice(self, slice);
-    return;
+  if (self->state.transfer.is_active()) {
+    opened_frame opened{encoded};
+    if (const auto batch = opened.body<message::SubmitBatch>(); redirects(self, batch)) {
+      whole_batch slice{batch, from};
+      execute_slice(self, slice);
+      return;
+    }
   }
 
   // The scheduler executes the batch in slices, between which the leadership may end.

@@ -81,7 +81,7 @@ template <class Base>
 std::vector<frame> execute_all(role_base* self, const Base& base, request_slice& slice,
                                const reply_batch_header& header, std::int64_t now_ms) {
   std::vector<request_reply> replies;
-  const auto requests = slice.batch().getRequests();
+  const auto& requests = slice.requests();
   replies.reserve(requests.size());
   const auto& group = self->group();
   auto runner =

@@ -109,7 +109,7 @@ std::span<const node_id> voters_of(const batch_limits& limits) {
 
 /// Returns what the replies to `slice` must wait for, unless reply_mode_of() finds an exception.
 acknowledgement requested_mode_of(request_slice& slice, acknowledgement service_mode) {
-  const auto submitted = slice.batch();
+  const auto& submitted = slice.batch();
   const auto mode = acknowledgement_of(submitted, service_mode);
 
   // With `async`, a leader that has been replaced could reply without its successor's writes. A
@@ -178,11 +178,11 @@ struct request_batch::slice_context {
 pending_reply request_batch::execute(request_slice& slice, understudy::epoch epoch,
                                      log_index next_index, batch_limits limits,
                                      const std::function<log_index()>& flush_entry) {
-  const auto submitted = slice.batch();
+  const auto& submitted = slice.batch();
   const auto& from = slice.client();
   const session_id session{submitted.getSession()};
   const request_sequence first_open{submitted.getFirstPending()};
-  auto requests = submitted.getRequests();
+  const auto& requests = slice.requests();
   std::vector<request_reply> replies;
   replies.reserve(requests.size());
   const auto outcomes_before = outcomes_added_;

@@ -163,7 +163,7 @@ executed_batch request_executor::execute(request_slice& slice, const execute_opt
 /// Executes the requests of `slice`, and returns the replies that the client still needs.
 std::vector<request_reply> request_executor::execute_requests(batch_context& batch,
                                                               request_slice& slice) {
-  const auto list = batch.requests.getRequests();
+  const auto& list = slice.requests();
   std::vector<request_reply> replies;
   replies.reserve(list.size());
   while (const auto next = slice.next()) {

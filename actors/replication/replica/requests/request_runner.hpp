@@ -31,10 +31,10 @@ inline std::size_t request_bytes_max(const node_context& node, std::size_t frame
 /// Overlaps the cache misses of a batch's record lookups. One at a time, these misses take a fifth
 /// of a pipelined read. Call before executing the request at `position`.
 template <class Records>
-void prefetch_records(const Records& records, capnp::List<message::Request>::Reader requests,
+void prefetch_records(const Records& records, const capnp::List<message::Request>::Reader& requests,
                       unsigned position) {
   constexpr unsigned group_size = 32;
-  if (position % group_size != 0) return;
+  if (position % group_size != 0 || position + 1 == requests.size()) return;
   std::array<std::uint64_t, group_size> hashes;
   std::size_t count = 0;
   for (auto i = position; i < std::min(position + group_size, requests.size()); ++i)

@@ -90,21 +90,20 @@ bool add_to_wave(entities::speculation& wave, const scheduled_batch& batch,
 /// The first slice of a batch that has found no other requests waiting.
 class first_slice final : public request_slice {
  public:
-  first_slice(message::SubmitBatch::Reader header, const scheduled_batch& scheduled,
-              const node_context& node, time_point end)
-      : request_slice(header, scheduled.client),
-        requests_(header.getRequests()),
+  first_slice(const message::SubmitBatch::Reader& header, const request_list& opened_requests,
+              const scheduled_batch& scheduled, const node_context& node, time_point end)
+      : request_slice(header, opened_requests, scheduled.client),
         clock_(*node.ports.clock),
         ahead_(*node.entity_host, end, [this, &scheduled] {
-          add_to_wave(ahead_, scheduled, batch(), taken_, requests_.size());
+          add_to_wave(ahead_, scheduled, batch(), taken_, requests().size());
         }) {}
 
   std::optional<sliced_request> next() override {
-    if (taken_ == requests_.size()) return std::nullopt;
+    if (taken_ == requests().size()) return std::nullopt;
 
     // A slice takes at least one request, and never separates requests that belong together.
     const bool is_over = taken_ > 0 && ahead_.is_slice_over(clock_.now());
-    if (is_over && !requests_[taken_].getJoinsPrevious()) return std::nullopt;
+    if (is_over && !requests()[taken_].getJoinsPrevious()) return std::nullopt;
 
     const sliced_request request{taken_};
     ++taken_;
@@ -113,7 +112,6 @@ class first_slice final : public request_slice {
   unsigned taken() const { return taken_; }
 
  private:
-  capnp::List<message::Request>::Reader requests_;
   const clock& clock_;
   entities::speculation ahead_;
   unsigned taken_ = 0;
@@ -125,7 +123,6 @@ class queued_slice final : public request_slice {
   queued_slice(message::SubmitBatch::Reader header, const scheduled_batch& scheduled,
                fair_queue& source, const clock& time, const entities::speculation& turn)
       : request_slice(header, scheduled.client),
-        requests_(header.getRequests()),
         scheduled_(scheduled),
         source_(source),
         clock_(time),
@@ -139,7 +136,7 @@ class queued_slice final : public request_slice {
     if (request.refusal == nullptr) {
       const auto now = clock_.now();
       const bool is_over = taken_ > 0 && turn_.is_slice_over(now);
-      if (is_over && !requests_[request.position].getJoinsPrevious()) return std::nullopt;
+      if (is_over && !requests()[request.position].getJoinsPrevious()) return std::nullopt;
       request.refusal = reason_to_stop_waiting(source_.front(), now);
     }
     source_.pop();
@@ -149,7 +146,6 @@ class queued_slice final : public request_slice {
   unsigned taken() const { return taken_; }
 
  private:
-  capnp::List<message::Request>::Reader requests_;
   const scheduled_batch& scheduled_;
   fair_queue& source_;
   const clock& clock_;
@@ -242,7 +238,7 @@ void request_scheduler::submit(request_queue& owner, const frame& encoded, const
   batch.deadline = deadline_of(node, batch, header, now);
   unsigned position = 0;
   if (may_run_at_once(now) && now < batch.deadline) {
-    first_slice slice{header, batch, node, now + slice_time - debt_};
+    first_slice slice{header, requests, batch, node, now + slice_time - debt_};
     batch.execute(slice);
     charge(node, now);
     position = slice.taken();

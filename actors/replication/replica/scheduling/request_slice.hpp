@@ -30,21 +30,30 @@ struct batch_progress {
 
 class request_slice {
  public:
-  request_slice(message::SubmitBatch::Reader batch, const sender& client)
-      : batch_(batch), client_(client) {}
+  using request_list = capnp::List<message::Request>::Reader;
+
+  request_slice(const message::SubmitBatch::Reader& batch, const sender& client)
+      : request_slice(batch, batch.getRequests(), client) {}
+  /// For a caller that has opened the `requests` of `batch` already.
+  request_slice(const message::SubmitBatch::Reader& batch, const request_list& requests,
+                const sender& client)
+      : batch_(batch), requests_(requests), client_(client) {}
   virtual ~request_slice() = default;
 
   /// Takes the next request, which the caller must handle before the next call. Returns nullopt at
   /// the end of the slice.
   virtual std::optional<sliced_request> next() = 0;
 
-  message::SubmitBatch::Reader batch() const { return batch_; }
+  const message::SubmitBatch::Reader& batch() const { return batch_; }
+  /// Returns all requests of the batch, also those of its other slices.
+  const request_list& requests() const { return requests_; }
   const sender& client() const { return client_; }
 
   batch_progress progress;
 
  private:
   message::SubmitBatch::Reader batch_;
+  request_list requests_;
   sender client_;
 };
 
@@ -54,13 +63,12 @@ class whole_batch final : public request_slice {
   using request_slice::request_slice;
 
   std::optional<sliced_request> next() override {
-    if (position_ == count_) return std::nullopt;
+    if (position_ == requests().size()) return std::nullopt;
     return sliced_request{position_++};
   }
 
  private:
   unsigned position_ = 0;
-  unsigned count_ = batch().getRequests().size();
 };
 
 }  // namespace understudy

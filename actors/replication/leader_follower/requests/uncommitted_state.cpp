@@ -135,7 +135,9 @@ std::optional<idempotent_outcome> uncommitted_state::find_key(std::uint64_t key)
 
 entry_content& uncommitted_state::ensure_open_entry(log_index index) {
   if (!has_open_entry_) {
-    entries_.push_back({index, {}});
+    if (spare_.empty()) spare_.emplace_back();
+    spare_.front().index = index;
+    entries_.splice(entries_.end(), spare_);
     has_open_entry_ = true;
   }
   return entries_.back().content;
@@ -220,8 +222,25 @@ void uncommitted_state::on_applied(log_index index) {
     for (const auto& each : content.outcomes) remove_from_index(each);
     for (const auto& each : content.sessions) remove_from_index(each, index);
     // The indexes point into the entry, so it goes last.
-    entries_.pop_front();
+    drop_oldest_entry();
   }
+}
+
+/// A large entry is not kept as the spare one, because its containers would keep their capacity.
+void uncommitted_state::drop_oldest_entry() {
+  constexpr std::size_t spare_items_max = 64;
+  auto& content = entries_.front().content;
+  const auto items = content.changes.size() + content.outcomes.size() + content.sessions.size();
+  if (!spare_.empty() || items > spare_items_max || !content.async_requests.empty()) {
+    entries_.pop_front();
+    return;
+  }
+
+  // seal_entry() overwrites the other fields that this class sets.
+  content.changes.clear();
+  content.outcomes.clear();
+  content.sessions.clear();
+  spare_.splice(spare_.end(), entries_, entries_.begin());
 }
 
 void uncommitted_state::remove_from_index(const change& applied, log_index index) {

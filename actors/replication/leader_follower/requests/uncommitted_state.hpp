@@ -17,7 +17,7 @@
 #include "runtime/storage/state/keyed_hash.hpp"
 
 #include <array>
-#include <deque>
+#include <list>
 #include <map>
 #include <optional>
 #include <string>
@@ -103,6 +103,7 @@ class uncommitted_state {
   static constexpr std::uint32_t shard_count = 32;
 
   entry_content& ensure_open_entry(log_index index);
+  void drop_oldest_entry();
   void add_to_index(const change& c, log_index index);
   void add_to_index(const request_outcome& outcome);
   void add_to_index(const session_update& update, log_index index);
@@ -117,7 +118,10 @@ class uncommitted_state {
 
   replica_store& store_;
   key_claim keys_;  ///< Keeps concurrent writes from exceeding their user's share of the keys.
-  std::deque<entry> entries_;  ///< In log order.
+  std::list<entry> entries_;  ///< In log order.
+  /// At most one emptied entry, which becomes the next open one. An entry's containers allocate
+  /// even while they are empty, which costs more than a small write does.
+  std::list<entry> spare_;
   /// True if the last element of `entries_` is still being built and accepts more changes.
   bool has_open_entry_ = false;
   // The latest uncommitted write of each key. Keys and values are views into the log entry that

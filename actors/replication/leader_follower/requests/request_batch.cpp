@@ -315,9 +315,15 @@ request_reply request_batch::execute_one(const slice_context& slice, const reque
             .is_final = !slice.is_pinned};
   if (auto refused = slice.runner.admit(request, refusal))
     return reject(session, sequence, std::move(*refused));
+  return execute_new(slice, request, key);
+}
 
-  // Run the handler. `body_ref` is set only if the reply was added to the log, which is the case
-  // for writes. Only these need their idempotency key stored.
+/// Runs the handler of an admitted request, and updates the idempotency keys. `key` is the
+/// request's scoped key, or 0.
+request_reply request_batch::execute_new(const slice_context& slice, const request_reader& request,
+                                         std::uint64_t key) {
+  // `body_ref` is set only if the reply was added to the log, which is the case for writes. Only
+  // these need their idempotency key stored.
   auto result = run_handler(slice, request);
   if (key != 0 && result.body_ref != nullptr)
     record_idempotent_reply(slice, key, request, *result.body_ref);

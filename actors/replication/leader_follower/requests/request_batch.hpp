@@ -102,6 +102,8 @@ class request_batch {
                                log_index next_index) const;
   request_reply execute_one(const slice_context& slice, const request_reader& request,
                             const rejection* refusal);
+  request_reply execute_new(const slice_context& slice, const request_reader& request,
+                            std::uint64_t key);
   /// Returns the answer to a request whose scoped idempotency key `key` was used before, or may
   /// have been. Returns nullopt if the key is new.
   std::optional<request_reply> find_idempotent_reply(const slice_context& slice, std::uint64_t key,

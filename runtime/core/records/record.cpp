@@ -17,26 +17,50 @@ namespace {
 
 constexpr std::size_t scratch_segment_bytes = 4096;
 
-/// Returns the serialized size of `message`, including the objects that nothing refers to any more.
-std::size_t allocated_bytes(capnp::MessageBuilder& message) {
-  return capnp::computeSerializedSizeInWords(message.getSegmentsForOutput()) * sizeof(capnp::word);
-}
+/// A message as it lies in its builder, including the objects that nothing refers to any more. Is
+/// valid until the message grows.
+struct raw_message {
+  explicit raw_message(capnp::MessageBuilder& message)
+      : builder(message),
+        segments(message.getSegmentsForOutput()),
+        bytes(capnp::computeSerializedSizeInWords(segments) * sizeof(capnp::word)) {}
+
+  capnp::MessageBuilder& builder;
+  kj::ArrayPtr<const kj::ArrayPtr<const capnp::word>> segments;
+  std::size_t bytes;  ///< The serialized size.
+};
 
 /// Returns the serialized size of the objects that the root of `message` refers to, or nullopt if
 /// copying these objects would save too little.
-std::optional<std::size_t> compacted_bytes(capnp::MessageBuilder& message) {
+std::optional<std::size_t> compacted_bytes(const raw_message& message) {
   constexpr std::size_t waste_bytes_max = 64;
   constexpr std::size_t header_bytes = 16;  // The segment table and the root pointer.
-  const auto allocated = allocated_bytes(message);
-  if (allocated <= header_bytes + waste_bytes_max) return std::nullopt;
+  if (message.bytes <= header_bytes + waste_bytes_max) return std::nullopt;
 
   // Cap'n Proto never reuses the space of a replaced object, so an edited message may have holes.
   // Ruling them out is faster than measuring them.
-  const auto segments = message.getSegmentsForOutput();
-  if (segments.size() == 1 && is_flat_segment(segments[0])) return std::nullopt;
-  const auto live_words = message.getRoot<capnp::AnyPointer>().targetSize().wordCount;
+  if (message.segments.size() == 1 && is_flat_segment(message.segments[0])) return std::nullopt;
+  const auto live_words = message.builder.getRoot<capnp::AnyPointer>().targetSize().wordCount;
   const auto live = header_bytes + live_words * sizeof(capnp::word);
-  return allocated > live + waste_bytes_max ? std::optional{live} : std::nullopt;
+  return message.bytes > live + waste_bytes_max ? std::optional{live} : std::nullopt;
+}
+
+void append_raw_message(std::string& to, const raw_message& message) {
+  if (to.empty()) to.reserve(message.bytes);
+
+  // The stream format consists of the segment count minus one, the size of each segment, padding to
+  // a word boundary, and the segments.
+  const auto put_word = [&to](std::size_t first, std::size_t second) {
+    const std::uint32_t halves[] = {static_cast<std::uint32_t>(first),
+                                    static_cast<std::uint32_t>(second)};
+    to.append(reinterpret_cast<const char*>(halves), sizeof halves);
+  };
+  const auto& segments = message.segments;
+  put_word(segments.size() - 1, segments[0].size());
+  for (std::size_t i = 1; i < segments.size(); i += 2)
+    put_word(segments[i].size(), i + 1 < segments.size() ? segments[i + 1].size() : 0);
+  for (const auto segment : segments)
+    to.append(segment.asChars().begin(), segment.asChars().size());
 }
 
 /// Checks that `message`, which has `used_words`, may add an object of `added_words`.
@@ -103,30 +127,21 @@ bool is_flat_message(std::string_view bytes) {
 }  // namespace
 
 std::size_t size_in_bytes(capnp::MessageBuilder& message) {
-  return compacted_bytes(message).value_or(allocated_bytes(message));
+  const raw_message raw{message};
+  return compacted_bytes(raw).value_or(raw.bytes);
 }
 
 void append_bytes(std::string& to, capnp::MessageBuilder& message) {
-  const auto segments = message.getSegmentsForOutput();
-  if (to.empty()) to.reserve(allocated_bytes(message));
-
-  // The stream format consists of the segment count minus one, the size of each segment, padding to
-  // a word boundary, and the segments.
-  const auto put = [&to](std::size_t number) {
-    const auto as_stored = static_cast<std::uint32_t>(number);
-    to.append(reinterpret_cast<const char*>(&as_stored), sizeof as_stored);
-  };
-  put(segments.size() - 1);
-  for (const auto segment : segments) put(segment.size());
-  if (segments.size() % 2 == 0) put(0);
-  for (const auto segment : segments)
-    to.append(segment.asChars().begin(), segment.asChars().size());
+  append_raw_message(to, raw_message{message});
 }
 
 std::string to_bytes(capnp::MessageBuilder& message) {
-  if (const auto size = compacted_bytes(message)) return compacted_copy(message, *size);
+  const raw_message raw{message};
   std::string bytes;
-  append_bytes(bytes, message);
+  if (const auto size = compacted_bytes(raw))
+    bytes = compacted_copy(message, *size);
+  else
+    append_raw_message(bytes, raw);
   return bytes;
 }
 
@@ -299,7 +314,7 @@ std::string edit_builder::take_bytes() {
   const auto segments = getSegmentsForOutput();
   if (segments.size() > 1) return to_bytes(*this);
   const auto used_words = segments[0].size();
-  if (const auto size = compacted_bytes(*this)) return compacted_copy(*this, *size);
+  if (const auto size = compacted_bytes(raw_message{*this})) return compacted_copy(*this, *size);
   finish_single_segment(bytes_, used_words);
   return std::move(bytes_);
 }

@@ -4,6 +4,8 @@
 
 #include <dlfcn.h>
 
+#include <array>
+#include <atomic>
 #include <deque>
 #include <mutex>
 #include <unordered_map>
@@ -94,10 +96,6 @@ void read_default(capnp::schema::Field::Slot::Reader slot, compiled_field& out) 
   if (out.place == compiled_field::storage::pointer && preset.getPointerSection().size() > 0)
     out.default_pointer = preset.getPointerSection()[0];
 }
-
-struct schema_hash {
-  std::size_t operator()(capnp::StructSchema schema) const { return schema.hashCode(); }
-};
 
 /// Compiles schemas and all that they refer to, and owns the results.
 class schema_compiler {
@@ -227,13 +225,22 @@ std::shared_ptr<const compiled_struct> compile_schema(capnp::StructSchema schema
   struct program_tables {
     std::mutex mutex;
     schema_compiler compiler;
+    /// The table that was last found for each hash. A table never changes, so reading it from here
+    /// needs no lock. The size is a prime, because the hash is an aligned address.
+    std::array<std::atomic<const compiled_struct*>, 251> found_last = {};
   };
   // Never destroyed, because a destructor may still convert a message. The results need no owner.
   static auto& program = *new program_tables;
   const std::shared_ptr<void> no_owner;
+  auto& slot = program.found_last[schema_hash{}(schema) % program.found_last.size()];
+  const auto* last = slot.load(std::memory_order_acquire);
+  if (last != nullptr && last->schema == schema) return {no_owner, last};
   {
     const std::lock_guard lock{program.mutex};
-    if (const auto* found = program.compiler.find(schema)) return {no_owner, found};
+    if (const auto* found = program.compiler.find(schema)) {
+      slot.store(found, std::memory_order_release);
+      return {no_owner, found};
+    }
   }
 
   if (is_part_of_program(schema)) {

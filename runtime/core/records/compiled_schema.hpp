@@ -164,6 +164,10 @@ struct compiled_struct {
   }
 };
 
+struct schema_hash {
+  std::size_t operator()(capnp::StructSchema schema) const { return schema.hashCode(); }
+};
+
 /// Returns the table of `schema`. A schema of the program is compiled once, and one from a
 /// SchemaLoader at each call, because another schema may later take its address. Thread-safe.
 std::shared_ptr<const compiled_struct> compile_schema(capnp::StructSchema schema);

@@ -85,6 +85,14 @@ void compute_footprints(compiled_struct& layout) {
   add_range(layout.known, layout.discriminant);
 }
 
+/// Derives the rest of `layout` from its fields, which must not change afterwards.
+void finish_layout(compiled_struct& layout) {
+  compute_footprints(layout);
+  for (const auto& each : layout.plain_fields())
+    if (each.target != nullptr || each.kind == value_kind::ENUM || each.must_be_finite)
+      layout.restricted_fields.push_back(&each);
+}
+
 /// A default is a struct with a union, which has a number right after the discriminant, aligned to
 /// its size, and anything else in its only pointer.
 void read_default(capnp::schema::Field::Slot::Reader slot, compiled_field& out) {
@@ -126,7 +134,7 @@ class schema_compiler {
     for (const auto each : schema.getUnionFields())
       layout.fields.push_back(compile_field(each, layout.name));
     if (layout.has_union()) layout.discriminant = {16 * sizes.getDiscriminantOffset(), 16};
-    compute_footprints(layout);
+    finish_layout(layout);
   }
 
   compiled_field compile_field(capnp::StructSchema::Field field, const std::string& owner) {
@@ -175,7 +183,7 @@ class schema_compiler {
       wrapper.name = "a list element in " + owner;
       wrapper.fields.push_back(compile_value(type.asList().getElementType(), 0, field, owner));
       wrapper.union_start = 1;
-      compute_footprints(wrapper);
+      finish_layout(wrapper);
       out.element = &wrapper.fields.front();
       out.target = out.element->kind == value_kind::STRUCT ? out.element->target : &wrapper;
     }

@@ -150,6 +150,9 @@ struct compiled_struct {
   std::size_t union_start = 0;
   bit_range discriminant;  ///< Has no width if there is no union.
   footprint known;
+  /// The plain_fields() that are structs, groups, lists, enums or numbers that must be finite. The
+  /// other fields accept any value.
+  std::vector<const compiled_field*> restricted_fields;
 
   std::size_t words() const { return std::size_t{data_words} + pointer_count; }
   std::span<const compiled_field> plain_fields() const { return {fields.data(), union_start}; }

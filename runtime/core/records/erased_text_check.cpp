@@ -1,6 +1,7 @@
 #include "runtime/core/records/erased_text_check.hpp"
 
 #include "messages/flat_copy.hpp"
+#include "runtime/core/records/compiled_schema.hpp"
 
 #include <capnp/dynamic.h>
 #include <fmt/format.h>
@@ -117,8 +118,7 @@ erased_text_check* erased_text_check::current() {
 void erased_text_check::add_stored(capnp::StructSchema type, capnp::AnyPointer::Reader value,
                                    std::shared_ptr<const void> owner) {
   // A struct without pointers has no text.
-  if (type.getProto().getStruct().getPointerCount() > 0)
-    stored_.push_back({type, value, std::move(owner)});
+  if (compile_schema(type)->pointer_count > 0) stored_.push_back({type, value, std::move(owner)});
 }
 
 void erased_text_check::add_input(capnp::StructSchema type, capnp::AnyPointer::Reader value) {

@@ -97,8 +97,9 @@ class layout_checker {
       if ((data_word(value, i) & unused) != 0) return report("a field of " + layout.name);
     }
 
+    // Each pointer that the schema counts belongs to one of its fields.
     const auto pointers = value.getPointerSection();
-    for (unsigned i = 0; i < pointers.size(); ++i) {
+    for (unsigned i = lists_used ? layout.pointer_count : 0U; i < pointers.size(); ++i) {
       const bool is_unused = parts.has_pointer(i) != lists_used;
       if (is_unused && !is_default_value(pointers[i])) return report("a field of " + layout.name);
     }
@@ -107,8 +108,8 @@ class layout_checker {
 
   /// Checks the known fields of a struct or a group, whose values may still be unknown.
   bool check_values(const compiled_struct& layout, capnp::AnyStruct::Reader value) {
-    for (const auto& each : layout.plain_fields())
-      if (may_be_faulty(each) && !check_value(each, value)) return false;
+    for (const auto* each : layout.restricted_fields)
+      if (may_be_faulty(*each) && !check_value(*each, value)) return false;
     if (!layout.has_union()) return true;
 
     // Only the selected member of a union counts.
@@ -283,7 +284,7 @@ std::optional<std::string> find_unknown_field(capnp::StructSchema schema,
 std::optional<request_fault> find_fault_of_request(capnp::StructSchema schema,
                                                    capnp::AnyStruct::Reader body) {
   layout_checker checker{layout_checker::numbers::finite};
-  (void)checker.check_struct(*compile_schema(schema), body);
+  if (checker.check_struct(*compile_schema(schema), body)) return std::nullopt;
   return checker.take_finding();
 }
 
@@ -296,11 +297,11 @@ std::string non_finite_text(const std::string& field) {
 std::optional<std::string> find_dropped_field(capnp::StructSchema schema,
                                               capnp::AnyPointer::Reader stored,
                                               capnp::AnyPointer::Reader written) {
-  if (!stored.isStruct() || !written.isStruct()) return std::nullopt;
+  if (!stored.isStruct()) return std::nullopt;
   const auto layout = compile_schema(schema);
   const auto before = stored.getAs<capnp::AnyStruct>();
   // Nearly all stored values have nothing unknown, which one pass shows.
-  if (!unknown_part_of(*layout, before)) return std::nullopt;
+  if (!unknown_part_of(*layout, before) || !written.isStruct()) return std::nullopt;
   return dropped_in_struct(*layout, before, written.getAs<capnp::AnyStruct>());
 }
 

@@ -1,11 +1,11 @@
 #include "runtime/core/records/write_rules.hpp"
 
+#include "runtime/core/records/compiled_schema.hpp"
 #include "runtime/core/records/unknown_fields.hpp"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdint>
 #include <unordered_map>
 
 namespace understudy {
@@ -24,8 +24,8 @@ bool may_exceed(capnp::Type type, int levels) {
 
 /// Spares the values of all but recursive types a pass.
 bool may_be_too_deep(capnp::StructSchema type) {
-  thread_local std::unordered_map<std::uint64_t, bool> by_id;
-  const auto [known, is_new] = by_id.try_emplace(type.getProto().getId());
+  thread_local std::unordered_map<capnp::StructSchema, bool, schema_hash> by_schema;
+  const auto [known, is_new] = by_schema.try_emplace(type);
   if (is_new) known->second = type.isBranded() || may_exceed(type, written_depth_max);
   return known->second;
 }

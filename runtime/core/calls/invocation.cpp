@@ -26,49 +26,43 @@ void check_entity_key(std::string_view key) {
                    quote_key(key)};
 }
 
-void staged_state::load(std::string_view stored) {
-  stored_bytes_ = stored;
-  stored_.emplace(as_words(stored), record_reader_options());
-}
-
-capnp::MessageBuilder& staged_state::edited() {
-  if (large_builder_) return *large_builder_;
-  if (!small_builder_) small_builder_.emplace();
-  return *small_builder_;
-}
-
 capnp::AnyPointer::Reader staged_state::stored() {
-  return stored_ ? stored_->getRoot<capnp::AnyPointer>() : capnp::AnyPointer::Reader{};
+  if (!stored_bytes_) return {};
+  if (stored_root_) return *stored_root_;
+
+  // A verbatim copy has checked all pointers, which spares a reader that would check them again.
+  const auto words = as_words(*stored_bytes_);
+  if (builder_ && builder_->is_verbatim_copy())
+    stored_root_ = capnp::readMessageUnchecked<capnp::AnyPointer>(words.begin() + 1);
+  else
+    stored_root_ =
+        stored_reader_.emplace(words, record_reader_options()).getRoot<capnp::AnyPointer>();
+  return *stored_root_;
 }
 
 capnp::AnyPointer::Reader staged_state::current() {
-  if (is_edited_) return edited().getRoot<capnp::AnyPointer>().asReader();
+  if (is_edited_) return builder_->getRoot<capnp::AnyPointer>().asReader();
   return was_erased_ ? capnp::AnyPointer::Reader{} : stored();
 }
 
 capnp::AnyPointer::Reader staged_state::read() {
   if (!is_edited_) return current();
   if (!snapshots_) snapshots_ = std::make_shared<snapshots>();
-  return snapshots_->show(edited());
+  return snapshots_->show(*builder_);
 }
 
 capnp::AnyPointer::Builder staged_state::edit() {
-  if (is_edited_) return edited().getRoot<capnp::AnyPointer>();
+  if (!exists()) return replace();
 
   // Copy on write: the stored bytes must stay unchanged in case the handler throws.
-  if (!was_erased_ && edit_builder::is_suited_to(stored_bytes_)) {
-    large_builder_ = std::make_unique<edit_builder>(stored_bytes_);
-    is_edited_ = true;
-    return large_builder_->getRoot<capnp::AnyPointer>();
-  }
-  const auto original = current();
-  auto root = replace();
-  root.set(original);
-  return root;
+  if (!is_edited_) builder_.emplace(*stored_bytes_, [this] { return stored(); });
+  is_edited_ = true;
+  return builder_->getRoot<capnp::AnyPointer>();
 }
 
 capnp::AnyPointer::Builder staged_state::replace() {
-  auto root = edited().getRoot<capnp::AnyPointer>();
+  if (!builder_) builder_.emplace();
+  auto root = builder_->getRoot<capnp::AnyPointer>();
 
   // The handler may still hold a Reader of the previous root, so keep that root as an orphan.
   if (!root.isNull()) retired_.push_back(root.disown());
@@ -85,7 +79,7 @@ std::optional<std::string> staged_state::take_edited_bytes() {
   // Dropping the orphans zeroes them, so that no replaced state reaches the disk.
   retired_.clear();
   if (!is_edited_) return std::nullopt;
-  return large_builder_ ? large_builder_->take_bytes() : to_bytes(edited());
+  return builder_->take_bytes();
 }
 
 }  // namespace understudy::detail

@@ -122,9 +122,9 @@ using deferred_reply = std::function<void(response_kind, std::string content, st
 class staged_state {
  public:
   /// Starts from the serialized state `stored`, which must outlive this object.
-  void load(std::string_view stored);
+  void load(std::string_view stored) { stored_bytes_ = stored; }
 
-  bool exists() const { return is_edited_ || (stored_ && !was_erased_); }
+  bool exists() const { return is_edited_ || (stored_bytes_ && !was_erased_); }
   /// Returns the current state, which is a null pointer if the entity does not exist.
   capnp::AnyPointer::Reader current();
   /// Like current(), but later changes leave the result as it is. See snapshots.hpp.
@@ -147,15 +147,11 @@ class staged_state {
   std::optional<std::string> take_edited_bytes();
 
  private:
-  /// Returns the builder of the new state, and creates an empty one if there is none.
-  capnp::MessageBuilder& edited();
-
-  std::string_view stored_bytes_;
-  std::optional<capnp::FlatArrayMessageReader> stored_;
-  /// At most one of the two builders exists.
-  std::optional<small_message_builder> small_builder_;
-  std::unique_ptr<edit_builder> large_builder_;
-  /// The replaced and deleted roots of edited(), which Cap'n Proto would otherwise zero.
+  std::optional<std::string_view> stored_bytes_;
+  std::optional<capnp::FlatArrayMessageReader> stored_reader_;
+  std::optional<capnp::AnyPointer::Reader> stored_root_;  ///< Empty until it is needed.
+  std::optional<edit_builder> builder_;                   ///< Exists while `is_edited_`.
+  /// The replaced and deleted roots of `builder_`, which Cap'n Proto would otherwise zero.
   std::vector<capnp::Orphan<capnp::AnyPointer>> retired_;
   std::shared_ptr<snapshots> snapshots_;  ///< Null until a read follows an edit.
   bool is_edited_ = false;

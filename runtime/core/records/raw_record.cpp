@@ -106,29 +106,28 @@ std::vector<capnp::AnyPointer::Reader> raw_record::sibling_values() {
 capnp::AnyPointer::Builder raw_record::edited_value(capnp::StructSchema type) {
   if (builder_) return builder_->getRoot<capnp::AnyPointer>();
   const auto stored = stored_value();
-  auto root = start_value(type, /*overwrites=*/false);
-  if (stored.isNull()) return root;
-  if (auto* texts = erased_text_check::current()) texts->add_stored(type, stored, stored_);
-  if (edit_builder::is_suited_to(*stored_->bytes)) {
-    builder_ = std::make_unique<edit_builder>(*stored_->bytes);
-    return builder_->getRoot<capnp::AnyPointer>();
+  begin_write(type, /*overwrites=*/false);
+  if (stored.isNull()) {
+    builder_ = std::make_unique<edit_builder>();
+  } else {
+    if (auto* texts = erased_text_check::current()) texts->add_stored(type, stored, stored_);
+    builder_ = std::make_unique<edit_builder>(*stored_->bytes, [&stored] { return stored; });
   }
-  root.set(stored);
-  return root;
+  return builder_->getRoot<capnp::AnyPointer>();
 }
 
 capnp::AnyPointer::Builder raw_record::empty_value(capnp::StructSchema type) {
-  return start_value(type, /*overwrites=*/true);
+  begin_write(type, /*overwrites=*/true);
+  builder_ = std::make_unique<edit_builder>();
+  return builder_->getRoot<capnp::AnyPointer>();
 }
 
-capnp::AnyPointer::Builder raw_record::start_value(capnp::StructSchema type, bool overwrites) {
+void raw_record::begin_write(capnp::StructSchema type, bool overwrites) {
   // Stop a read-only request at its first edit, and not only when the change is stored.
   require_write_access();
   type_ = type;
   overwrites_ = overwrites;
   drop_builder();
-  builder_ = std::make_unique<small_message_builder>();
-  return builder_->getRoot<capnp::AnyPointer>();
 }
 
 }  // namespace understudy

@@ -93,8 +93,11 @@ kj::ArrayPtr<capnp::word> add_extra_segment(capnp::MessageBuilder& message, unsi
   check_growth(message, used, words_min);
   const auto count = next_segment_words(used, words_min);
   charge.add(count * sizeof(capnp::word));
-  segments.push_back(std::make_unique<capnp::word[]>(count));
-  return {segments.back().get(), count};
+  segments.push_back(std::make_unique_for_overwrite<capnp::word[]>(count));
+  const kj::ArrayPtr<capnp::word> added{segments.back().get(), count};
+  // Below -O2, the compiler would zero the array word by word.
+  std::memset(added.asBytes().begin(), 0, count * sizeof(capnp::word));
+  return added;
 }
 
 /// Turns `bytes`, which hold a free word and then a segment of `used_words`, into a serialized
@@ -223,7 +226,7 @@ scratch_segment::scratch_segment() {
   }
 }
 
-// MallocMessageBuilder has already zeroed the used part of the buffer, so the buffer can be reused.
+// The builder has already zeroed the used part of the buffer, so the buffer can be reused.
 scratch_segment::~scratch_segment() {
   if (pool::is_destroyed) return;
   auto& free = thread_pool().free;
@@ -270,40 +273,63 @@ struct edit_builder::first_segment {
   ///
   /// A Builder checks no bounds, and a record from an import may hold any bytes. A hole may hold
   /// bytes that were meant to be erased. A flat message has neither.
-  explicit first_segment(std::string_view stored) {
+  kj::ArrayPtr<SegmentInit> fill(std::string_view stored, kj::ArrayPtr<capnp::word> scratch) {
+    is_verbatim_copy = is_flat_message(stored);
+    if (is_verbatim_copy) content.wordsUsed = as_words(stored).size() - 1;
+    content.space = is_large(stored) ? fill_string(stored) : fill_scratch(stored, scratch);
+    return kj::arrayPtr(&content, 1);
+  }
+
+  kj::ArrayPtr<capnp::word> fill_scratch(std::string_view stored,
+                                         kj::ArrayPtr<capnp::word> scratch) const {
+    if (is_verbatim_copy)
+      stored.copy(scratch.asChars().begin(), stored.size(), /*pos=*/sizeof(capnp::word));
+    return scratch;
+  }
+
+  /// The segment lies behind the word for the segment table.
+  kj::ArrayPtr<capnp::word> fill_string(std::string_view stored) {
     // A further segment is as large as the message, so leave room for a few new texts in this one.
     constexpr std::size_t spare_bytes = scratch_segment_bytes / 4;
-    const auto words = (stored.size() + spare_bytes) / sizeof(capnp::word);
-    bytes.reserve(words * sizeof(capnp::word));
-    if (is_flat_message(stored)) {
-      bytes.append(stored);
-      content.wordsUsed = as_words(stored).size() - 1;
-    }
-    bytes.resize(words * sizeof(capnp::word));
-    content.space = kj::arrayPtr(reinterpret_cast<capnp::word*>(bytes.data()) + 1, words - 1);
+    const auto count = (stored.size() + spare_bytes) / sizeof(capnp::word);
+    bytes.reserve(count * sizeof(capnp::word));
+    if (is_verbatim_copy) bytes.append(stored);
+    bytes.resize(count * sizeof(capnp::word));
+    return kj::arrayPtr(reinterpret_cast<capnp::word*>(bytes.data()) + 1, count - 1);
   }
 
   std::string bytes;
-  /// Lies behind the word for the segment table. Even an empty message has its root pointer.
-  capnp::MessageBuilder::SegmentInit content{.space = nullptr, .wordsUsed = 1};
+  bool is_verbatim_copy = false;
+  SegmentInit content{.space = nullptr, .wordsUsed = 1};  ///< An empty message has a root pointer.
 };
 
-bool edit_builder::is_suited_to(std::string_view stored) {
+bool edit_builder::is_large(std::string_view stored) {
   return stored.size() > scratch_segment_bytes;
 }
 
 // The string is too long to lie inside its object, so moving it leaves the segment in its place.
-edit_builder::edit_builder(first_segment&& first)
-    : MessageBuilder(kj::arrayPtr(&first.content, 1)), bytes_(std::move(first.bytes)) {}
+edit_builder::edit_builder(first_segment&& first, std::string_view stored)
+    : MessageBuilder(first.fill(stored, words())),
+      bytes_(std::move(first.bytes)),
+      is_verbatim_copy_(first.is_verbatim_copy) {}
 
-edit_builder::edit_builder(std::string_view stored) : edit_builder(first_segment{stored}) {
-  charge_.add(bytes_.size());
-  auto root = getRoot<capnp::AnyPointer>();
-  if (!root.isNull()) return;
+edit_builder::edit_builder() : edit_builder(first_segment{}, std::string_view{}) {
+  charge_.add(scratch_segment_bytes);
+}
 
+// This constructor delegates, so that the destructor also runs after an exception.
+edit_builder::edit_builder(std::string_view stored,
+                           kj::FunctionParam<capnp::AnyPointer::Reader()> open_root)
+    : edit_builder(first_segment{}, stored) {
+  charge_.add(std::max(bytes_.size(), scratch_segment_bytes));
   // The deep copy checks each pointer. Its result is flat, which speeds up the next edit.
-  capnp::FlatArrayMessageReader reader{as_words(stored), record_reader_options()};
-  root.set(reader.getRoot<capnp::AnyPointer>());
+  if (!is_verbatim_copy_) getRoot<capnp::AnyPointer>().set(open_root());
+}
+
+edit_builder::~edit_builder() noexcept {
+  const auto used = getSegmentsForOutput()[0].asBytes();
+  auto* scratch = words().asBytes().begin();
+  if (used.begin() == scratch) std::memset(scratch, 0, used.size());
 }
 
 kj::ArrayPtr<capnp::word> edit_builder::allocateSegment(unsigned words_min) {
@@ -311,6 +337,7 @@ kj::ArrayPtr<capnp::word> edit_builder::allocateSegment(unsigned words_min) {
 }
 
 std::string edit_builder::take_bytes() {
+  if (bytes_.empty()) return to_bytes(*this);
   const auto segments = getSegmentsForOutput();
   if (segments.size() > 1) return to_bytes(*this);
   const auto used_words = segments[0].size();

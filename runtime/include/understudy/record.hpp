@@ -23,6 +23,7 @@
 #include <capnp/message.h>
 #include <capnp/schema.h>
 #include <capnp/serialize.h>
+#include <kj/function.h>
 
 #include <cstdint>
 #include <functional>
@@ -185,7 +186,7 @@ class counted_message_builder : public capnp::MallocMessageBuilder {
 };
 
 /// @internal A zeroed 4 KiB buffer from a thread-local pool, used as the first segment of a
-///   small_message_builder. The user of the buffer must zero the buffer again before destruction.
+///   message builder. The user of the buffer must zero the buffer again before destruction.
 class scratch_segment {
  public:
   /// @internal Takes a buffer from the calling thread's pool, or allocates a buffer.
@@ -236,25 +237,35 @@ class in_place_builder final : public capnp::MessageBuilder {
   memory_charge charge_;
 };
 
-/// @internal A message builder that starts as a copy of a large stored value. The copy lies in a
-///   string, which can become the new stored value without a further copy.
-class edit_builder final : public capnp::MessageBuilder {
+/// @internal The builder of the new value of a record or a state. A small value lies in a scratch
+///   segment. A large one lies in a string, which can become the stored value without a further
+///   copy.
+class edit_builder final : private scratch_segment, public capnp::MessageBuilder {
  public:
-  /// @internal Returns true if `stored` is too large for a small_message_builder.
-  static bool is_suited_to(std::string_view stored);
-  /// @internal Copies `stored`, a message in the Cap'n Proto stream format.
+  /// @internal Returns true if `stored` is too large for a scratch segment.
+  static bool is_large(std::string_view stored);
+  /// @internal Creates an empty message.
+  edit_builder();
+  /// @internal Copies `stored`, a message in the Cap'n Proto stream format. Unless the bytes can be
+  ///   copied verbatim, copies the result of `open_root`, which must be the root of that message.
   /// @throws kj::Exception if `stored` is malformed.
-  explicit edit_builder(std::string_view stored);
+  edit_builder(std::string_view stored, kj::FunctionParam<capnp::AnyPointer::Reader()> open_root);
+  ~edit_builder() noexcept override;
+
+  /// @internal Returns true if the bytes were copied verbatim, after a check of all their pointers.
+  bool is_verbatim_copy() const { return is_verbatim_copy_; }
   /// @internal Returns what to_bytes() would. Invalidates all Readers and Builders of the message.
   std::string take_bytes();
 
  private:
   struct first_segment;
 
-  explicit edit_builder(first_segment&& first);
+  edit_builder(first_segment&& first, std::string_view stored);
   kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override;
 
-  std::string bytes_;  ///< The segment table, and the first segment with its unused rest.
+  /// For a large value: the segment table, and the first segment with its unused rest.
+  std::string bytes_;
+  bool is_verbatim_copy_;
   std::vector<std::unique_ptr<capnp::word[]>> extra_segments_;
   memory_charge charge_;
 };
@@ -316,7 +327,8 @@ class raw_record {
 
   /// Returns the stored value, which is a null pointer if there is none. Loads it on first use.
   capnp::AnyPointer::Reader stored_value();
-  capnp::AnyPointer::Builder start_value(capnp::StructSchema type, bool overwrites);
+  /// Checks that the request may write, and retires the previous new value.
+  void begin_write(capnp::StructSchema type, bool overwrites);
   void drop_builder();
 
   record_view& view_;

@@ -1,8 +1,9 @@
-// Unit tests for editing a large state: how often it is copied, and what of it is stored.
+// Unit tests for editing a state: how often it is copied, and what of it is stored.
 #include "runtime/core/calls/invocation.hpp"
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <cstring>
 #include <functional>
 #include <optional>
@@ -115,6 +116,55 @@ TEST_F(LargeState, KeepsWhatReadHasShown) {
 
   const auto bytes = state.take_edited_bytes().value();
   EXPECT_LT(bytes.size(), 100U);
+}
+
+/// Returns a small order. Setting its fields against the schema's order makes it not flat.
+std::string small_order(bool is_flat) {
+  small_message_builder message;
+  auto order = message.initRoot<later::Order>();
+  if (!is_flat) order.setCurrency("CHF");
+  order.setItem("secret");
+  if (is_flat) order.setCurrency("CHF");
+  return to_bytes(message);
+}
+
+TEST(SmallState, IsCopiedWhateverItsLayout) {
+  for (const bool is_flat : {true, false}) {
+    const auto stored = small_order(is_flat);
+    detail::staged_state state;
+    state.load(stored);
+    state.edit().getAs<later::Order>().setQuantity(2);
+    EXPECT_EQ(state.stored().getAs<later::Order>().getQuantity(), 0U);
+
+    const auto bytes = state.take_edited_bytes().value();
+    capnp::FlatArrayMessageReader written{as_words(bytes)};
+    EXPECT_EQ(written.getRoot<later::Order>().getQuantity(), 2U);
+    EXPECT_EQ(written.getRoot<later::Order>().getItem(), "secret");
+    EXPECT_EQ(bytes.size(), stored.size());
+  }
+}
+
+TEST(SmallState, LeavesNothingInTheMemoryOfTheNextMessage) {
+  const auto stored = small_order(/*is_flat=*/true);
+  auto damaged = stored;
+  const auto words = static_cast<std::uint32_t>(as_words(stored).size() - 2);
+  std::memcpy(damaged.data() + sizeof words, &words, sizeof words);
+  damaged.resize(stored.size() - sizeof(capnp::word));
+  const auto edit = [](const std::string& bytes) {
+    detail::staged_state state;
+    state.load(bytes);
+    (void)state.edit();
+  };
+  const auto is_next_message_zeroed = [] {
+    small_message_builder next;
+    return std::ranges::all_of(next.getRoot<capnp::AnyPointer>().initAs<capnp::Data>(1000),
+                               [](kj::byte each) { return each == 0; });
+  };
+
+  edit(stored);
+  EXPECT_TRUE(is_next_message_zeroed());
+  EXPECT_THROW(edit(damaged), kj::Exception);
+  EXPECT_TRUE(is_next_message_zeroed());
 }
 
 }  // namespace

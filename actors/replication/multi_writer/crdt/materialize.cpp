@@ -181,8 +181,11 @@ materialized_record assemble(const merge_plan& plan, const stored_cells& cells,
   result.bytes = to_bytes(builder);
 
   // Give the record the layout of a handler's copy, so that find_edits_in_place() can compare them.
-  if (edit_builder::is_suited_to(result.bytes))
-    result.bytes = edit_builder{result.bytes}.take_bytes();
+  if (edit_builder::is_large(result.bytes)) {
+    edit_builder copy{result.bytes,
+                      [&builder] { return builder.getRoot<capnp::AnyPointer>().asReader(); }};
+    result.bytes = copy.take_bytes();
+  }
   return result;
 }
 

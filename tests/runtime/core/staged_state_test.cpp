@@ -144,6 +144,30 @@ TEST(SmallState, IsCopiedWhateverItsLayout) {
   }
 }
 
+TEST(SmallState, IsCopiedForAReadOnlyAfterItHasChanged) {
+  const auto stored = small_order(/*is_flat=*/true);
+  detail::staged_state state;
+  state.load(stored);
+  auto order = state.edit().getAs<later::Order>();
+  const auto read_item = [&state] { return state.read().getAs<later::Order>().getItem(); };
+  const auto first = read_item();
+  EXPECT_EQ(static_cast<const void*>(first.begin()), stored.data() + stored.find("secret"));
+
+  order.setItem("tea");
+  const auto second = read_item();
+  EXPECT_EQ(static_cast<const void*>(read_item().begin()), second.begin());
+
+  // This text needs a further segment.
+  const std::string long_item(5000, 'x');
+  order.setItem(long_item);
+  const auto third = read_item();
+  order.setItem("coffee");
+  EXPECT_EQ(first, "secret");
+  EXPECT_EQ(second, "tea");
+  EXPECT_EQ(third.cStr(), long_item);
+  EXPECT_EQ(read_item(), "coffee");
+}
+
 TEST(SmallState, LeavesNothingInTheMemoryOfTheNextMessage) {
   const auto stored = small_order(/*is_flat=*/true);
   auto damaged = stored;

@@ -215,7 +215,7 @@ void dispatcher::read_state(const detail::receiver_info& entity, message::Invoke
   }
 
   const stored_record<capnp::AnyPointer> state{
-      records_.get(kind_prefix(entity.name).append(text_of(request.getKey())))};
+      records_.get(stored_key_in_kind(entity.name, text_of(request.getKey())))};
   reply.getRoot<capnp::AnyPointer>().set(*state);
 }
 
@@ -389,7 +389,7 @@ std::optional<std::string> dispatcher::reason_of_parked_merge(
     message::EntityAddress::Reader entity) {
   if (!environment_.is_multi_writer() || !environment_.remembers_crashes()) return std::nullopt;
   try {
-    (void)records_.get(kind_prefix(entity.getName().cStr()).append(text_of(entity.getKey())));
+    (void)records_.get(stored_key_in_kind(entity.getName().cStr(), text_of(entity.getKey())));
   } catch (const parked_error& parked) {
     return std::string{"the handler "} + parked.work.handler + " is parked after a crash";
   } catch (...) {

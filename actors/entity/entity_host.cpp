@@ -25,7 +25,7 @@ std::uint32_t hosted_service::partition_of_entity(std::string_view entity,
 }
 
 std::string stored_entity_key(std::string_view entity, std::string_view key) {
-  return kind_prefix(entity).append(key);
+  return stored_key_in_kind(entity, key);
 }
 
 entity_host::entity_host(settings from)

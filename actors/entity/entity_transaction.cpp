@@ -108,7 +108,7 @@ entity_transaction::entity_transaction(dispatch_environment& environment, outbox
       entity_(entity),
       input_(input),
       run_(run),
-      stored_key_(kind_prefix(entity.name).append(run.key)),
+      stored_key_(stored_key_in_kind(entity.name, run.key)),
       stored_state_(records.records().get(stored_key_)) {
   if (stored_state_) run.state.load(*stored_state_);
   run.actions = this;

@@ -182,8 +182,8 @@ class guarded_view final : public record_view {
   bool is_reserved(std::string_view key) const {
     if (!key.starts_with('\0')) return false;  // The fast path: all reserved keys begin so.
     if (key == restore_marker_key) return true;
-    const bool looks_hidden = is_ordered_key(key) || entities::hidden_key::parse(key);
-    return looks_hidden && target_.kinds().parse_key(key).kind_name.empty();
+    if (!target_.kinds().parse_key(key).kind_name.empty()) return false;
+    return is_ordered_key(key) || entities::hidden_key::parse(key);
   }
   /// Returns true if `key` belongs to another partition, and no such key has been written yet.
   bool is_first_foreign(std::string_view key) const {

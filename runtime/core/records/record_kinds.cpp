@@ -54,8 +54,15 @@ bool record_kinds::is_last_write_wins(capnp::StructSchema type) const {
 }
 
 std::string kind_prefix(std::string_view name) {
-  std::string prefix{name_delimiter};
-  return prefix.append(name) + name_delimiter;
+  return stored_key_in_kind(name, {});
+}
+
+std::string stored_key_in_kind(std::string_view name, std::string_view key) {
+  const auto prefix_size = name.size() + 2;
+  std::string stored(prefix_size + key.size(), name_delimiter);
+  name.copy(stored.data() + 1, name.size());
+  key.copy(stored.data() + prefix_size, key.size());
+  return stored;
 }
 
 std::string record_kinds::kind::prefix() const {

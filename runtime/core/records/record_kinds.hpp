@@ -25,6 +25,8 @@ using record_merger = std::function<std::string(const std::vector<std::string_vi
 
 /// Returns the prefix of the stored keys in the key namespace `name`, which must not be empty.
 std::string kind_prefix(std::string_view name);
+/// Returns kind_prefix(name), followed by `key`.
+std::string stored_key_in_kind(std::string_view name, std::string_view key);
 
 /// The registry of one service's record types, with their key prefixes and merge functions.
 class record_kinds {

@@ -5,6 +5,7 @@
 #include "runtime/core/records/key_set.hpp"
 
 #include <algorithm>
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -15,6 +16,8 @@ class declared_keys {
   explicit declared_keys(key_set declared) : declared_(std::move(declared)) {
     std::ranges::sort(declared_.keys);
   }
+  /// The text of `only_key` must outlive this object.
+  explicit declared_keys(std::string_view only_key) : only_key_(only_key) {}
 
   /// Returns true if the handler may use all records of its partition.
   bool has_whole_partition() const {
@@ -22,11 +25,13 @@ class declared_keys {
   }
   /// `key` has no prefix of a kind.
   bool contains(std::string_view key) const {
+    if (only_key_) return key == *only_key_;
     return has_whole_partition() || std::ranges::binary_search(declared_.keys, key, std::less{});
   }
 
  private:
   key_set declared_;
+  std::optional<std::string_view> only_key_;
 };
 
 }  // namespace understudy

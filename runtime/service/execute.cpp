@@ -57,6 +57,7 @@ class guarded_view final : public record_view {
   void watch_reads_of(const char* label) { label_ = label; }
   /// Also stops that handler at an access to anything but `declared`.
   void restrict_to(key_set declared) { declared_.emplace(std::move(declared)); }
+  void restrict_to(std::string_view only_key) { declared_.emplace(only_key); }
   /// Returns the first stored key that was written and belongs to another partition.
   const std::optional<std::string>& foreign_key() const { return foreign_key_; }
   /// Returns the latest record that was read and can be shared.
@@ -246,12 +247,15 @@ const service::request_type* find_request_type(const service& target, std::uint6
   return id == capnp::typeId<message::ImportRecords>() ? &import_request_type() : target.find(id);
 }
 
-/// Returns the handler and the key against which a crash in `request` counts.
-running_work classify_request(const service::request_type& type, message::Request::Reader request) {
+/// Returns the handler and the key against which a crash in `request` counts. Sets `only_key` if
+/// the class of the request says that it declares no other key.
+running_work classify_request(const service::request_type& type, message::Request::Reader request,
+                              std::optional<std::string_view>& only_key) {
   const auto body = request.getBody();
   const sender_id sender{request.getSender()};
   if (type.class_of) {
-    const auto [handler, key] = type.class_of(body);
+    const auto [handler, key, is_only_key] = type.class_of(body);
+    if (is_only_key) only_key = key;
     return running_work::of_request(handler != nullptr ? handler : type.label, key, sender, body);
   }
   const auto declared = type.keys_of ? type.keys_of(body) : key_set{};
@@ -382,7 +386,8 @@ execution_result execute(const service& target, message::Request::Reader request
     check_request(type->request, request.getBody(), !type->is_internal);
     const key_function_scope finding_key{node, *type, request.getBody(),
                                          sender_id{request.getSender()}};
-    work = classify_request(*type, request);
+    std::optional<std::string_view> only_key;
+    work = classify_request(*type, request, only_key);
     const unparked_scope running{node, work};
 
     // The handler runs under a budget, on a view that watches its writes.
@@ -397,7 +402,10 @@ execution_result execute(const service& target, message::Request::Reader request
     // The framework's own requests, such as an inspection, may ask each partition for any key.
     if (type->keys_label != nullptr || type->id == capnp::typeId<message::Invoke>())
       guard.watch_reads_of(type->label);
-    if (type->can_exceed_keys) guard.restrict_to(type->keys_of(request.getBody()));
+    if (only_key)
+      guard.restrict_to(*only_key);
+    else if (type->can_exceed_keys)
+      guard.restrict_to(type->keys_of(request.getBody()));
     budget.run([&] { run_request_handler(*type, guard, request.getBody(), reply); });
 
     if (guard.foreign_key()) {

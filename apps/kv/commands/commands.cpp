@@ -286,7 +286,7 @@ understudy::request_class classify_command(Command::Reader request) {
   const auto* label = labels[static_cast<std::size_t>(spec - command_table)].c_str();
   const auto first_key = static_cast<unsigned>(spec->first_key);
   if (first_key == 0 || first_key >= arguments.size()) return {label};
-  return {label, text_of(arguments[first_key])};
+  return {label, text_of(arguments[first_key]), /*is_only_key=*/spec->last_key == spec->first_key};
 }
 
 bool is_scripting_command(std::string_view name) {

@@ -148,6 +148,10 @@ struct request_class {
   const char* handler = nullptr;
   /// The key, which points into the request. If it is empty, the whole request stands for the key.
   std::string_view key = {};
+  /// @internal True if service::declare_keys() declares exactly `key`. The replica then restricts
+  /// the
+  ///   handler to that key, without decoding the request once more.
+  bool is_only_key = false;
 };
 
 /// A named set of request handlers and periodic tasks over a set of records.

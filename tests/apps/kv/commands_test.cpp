@@ -1,5 +1,6 @@
 // Tests kv commands in process with a manual clock: expiry, scans and size limits.
 // redis_differential_test compares the replies that do not depend on time with a real Redis server.
+#include "messages/text.hpp"
 #include "runtime/core/calls/request_budget.hpp"
 #include "tests/apps/kv/in_process_kv.hpp"
 
@@ -275,15 +276,36 @@ TEST(Service, BlamesACrashOnOneCommandAndItsKey) {
     auto into = request.initRoot<Command>().initArguments(static_cast<unsigned>(arguments.size()));
     for (unsigned i = 0; i < arguments.size(); ++i)
       into.set(i, {reinterpret_cast<const capnp::byte*>(arguments[i].data()), arguments[i].size()});
-    const auto [handler, key] = service.find(capnp::typeId<Command>())
-                                    ->class_of(request.getRoot<capnp::AnyPointer>().asReader());
-    return std::string{handler != nullptr ? handler : "none"} + "/" + std::string{key};
+    const auto found = service.find(capnp::typeId<Command>())
+                           ->class_of(request.getRoot<capnp::AnyPointer>().asReader());
+    return std::string{found.handler != nullptr ? found.handler : "none"} + "/" +
+           std::string{found.key};
   };
   EXPECT_EQ(classify({"INCR", "n"}), "incr of kv/n");
   EXPECT_EQ(classify({"get", "n"}), "get of kv/n");
   EXPECT_EQ(classify({"DBSIZE"}), "dbsize of kv/");
   EXPECT_EQ(classify({"GET"}), "get of kv/");
   EXPECT_EQ(classify({}), "none/");
+}
+
+TEST(Service, ClaimsAnOnlyKeyOnlyIfTheCommandDeclaresJustThatKey) {
+  const auto service = make_service();
+  const auto& type = *service.find(capnp::typeId<Command>());
+  int claims = 0;
+  for (const auto& spec : commands()) {
+    capnp::MallocMessageBuilder request;
+    const auto count = spec.arity > 0 ? spec.arity : 2 - spec.arity;
+    auto into = request.initRoot<Command>().initArguments(static_cast<unsigned>(count));
+    into.set(0, understudy::data_of(spec.name));
+    for (unsigned i = 1; i < into.size(); ++i) into.set(i, understudy::data_of(std::to_string(i)));
+
+    const auto body = request.getRoot<capnp::AnyPointer>().asReader();
+    const auto found = type.class_of(body);
+    if (!found.is_only_key) continue;
+    ++claims;
+    EXPECT_EQ(type.keys_of(body).keys, std::vector{std::string{found.key}}) << spec.name;
+  }
+  EXPECT_GT(claims, 20);
 }
 
 TEST(Service, RejectsFrontendCommandsAndInvalidCommands) {

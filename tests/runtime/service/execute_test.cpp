@@ -88,6 +88,28 @@ TEST_F(PartitionGuard, RejectsEachAccessBeyondTheDeclaredKeysWithAnyNumberOfPart
   }
 }
 
+TEST_F(PartitionGuard, RestrictsAHandlerToTheOnlyKeyOfItsClassWithoutAskingForItsKeys) {
+  view.shown_partition = {};
+  std::string written_key = "a";
+  int declarations = 0;
+  base.on<ledger::Deposit, ledger::Balance>(
+      [&written_key](accounts& all, ledger::Deposit::Reader, ledger::Balance::Builder) {
+        all[written_key].edit();
+      });
+  base.declare_keys<ledger::Deposit>([&declarations](auto) {
+    ++declarations;
+    return key_set{.keys = {"a"}};
+  });
+  base.classify<ledger::Deposit>(
+      [](auto) { return request_class{.key = "a", .is_only_key = true}; });
+  const auto deposit = [this] { return send<ledger::Deposit>(base, [](auto) {}); };
+
+  EXPECT_EQ(deposit(), "");
+  written_key = "b";
+  EXPECT_THAT(deposit(), testing::HasSubstr("declare_keys()"));
+  EXPECT_EQ(declarations, 0);
+}
+
 TEST_F(PartitionGuard, RejectsEveryKindOfWrite) {
   EXPECT_NE(error_of([](accounts& all) { all["visitors"].erase(); }), "");
   EXPECT_NE(error_of([](accounts& all) { all["visitors"].reset(); }), "");

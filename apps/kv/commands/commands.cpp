@@ -9,9 +9,9 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <bit>
 #include <map>
 #include <memory>
-#include <unordered_map>
 #include <vector>
 
 namespace kv {
@@ -135,6 +135,34 @@ constexpr command command_table[] = {
 };
 // clang-format on
 
+// The commands by name, in a hash table with linear probing that is at most a quarter full.
+constexpr std::size_t command_name_bytes_max = 16;
+constexpr std::size_t name_slot_count = std::bit_ceil(4 * std::size(command_table));
+
+constexpr std::size_t first_slot_of(std::string_view name) {
+  constexpr unsigned lower_case_bit = 'a' ^ 'A';
+  std::size_t hash = 0;
+  for (const char each : name)
+    hash = hash * 31 + (static_cast<unsigned char>(each) | lower_case_bit);
+  return hash % name_slot_count;
+}
+
+constexpr std::size_t next_slot(std::size_t slot) {
+  return (slot + 1) % name_slot_count;
+}
+
+constexpr auto name_index = [] {
+  std::array<const command*, name_slot_count> index = {};
+  std::array<bool, name_slot_count> is_taken = {};
+  for (const auto& each : command_table) {
+    auto slot = first_slot_of(each.name);
+    while (is_taken[slot]) slot = next_slot(slot);
+    is_taken[slot] = true;
+    index[slot] = &each;
+  }
+  return index;
+}();
+
 std::uint64_t next_random_seed() {
   static std::atomic<std::uint64_t> calls{0};
   return calls.fetch_add(1, std::memory_order_relaxed);
@@ -200,7 +228,8 @@ const command* resolve_command(argument_list args, Reply::Builder reply, bool re
     reply.setError(wrong_arity_text(spec->name).c_str());
     return nullptr;
   }
-  const auto condition = refuses_conditions ? condition_of(*spec, args) : "";
+  if (!refuses_conditions) return spec;
+  const auto condition = condition_of(*spec, args);
   if (condition.empty()) return spec;
   refuse_condition(condition, reply);
   return nullptr;
@@ -302,16 +331,10 @@ std::span<const command> commands() {
 }
 
 const command* find_command(std::string_view name) {
-  static const auto by_name = [] {
-    std::unordered_map<std::string_view, const command*> index;
-    for (const auto& each : command_table) index.emplace(each.name, &each);
-    return index;
-  }();
-  std::array<char, 16> lower{};
-  if (name.size() > lower.size()) return nullptr;
-  for (std::size_t i = 0; i < name.size(); ++i) lower[i] = understudy::ascii_lower(name[i]);
-  const auto it = by_name.find(std::string_view{lower.data(), name.size()});
-  return it == by_name.end() ? nullptr : it->second;
+  if (name.size() > command_name_bytes_max) return nullptr;
+  for (auto slot = first_slot_of(name); name_index[slot] != nullptr; slot = next_slot(slot))
+    if (equals_ignoring_case(name, name_index[slot]->name)) return name_index[slot];
+  return nullptr;
 }
 
 std::string wrong_arity_text(std::string_view command_name) {

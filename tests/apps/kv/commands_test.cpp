@@ -288,6 +288,17 @@ TEST(Service, BlamesACrashOnOneCommandAndItsKey) {
   EXPECT_EQ(classify({}), "none/");
 }
 
+TEST(Service, FindsEachCommandByItsNameInAnyCase) {
+  for (const auto& spec : commands()) {
+    std::string name{spec.name};
+    EXPECT_EQ(find_command(name), &spec);
+    name[0] = static_cast<char>(name[0] - 'a' + 'A');
+    EXPECT_EQ(find_command(name), &spec);
+    EXPECT_EQ(find_command(name + '\0'), nullptr);
+  }
+  EXPECT_EQ(find_command(""), nullptr);
+}
+
 TEST(Service, ClaimsAnOnlyKeyOnlyIfTheCommandDeclaresJustThatKey) {
   const auto service = make_service();
   const auto& type = *service.find(capnp::typeId<Command>());

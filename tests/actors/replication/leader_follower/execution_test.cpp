@@ -343,6 +343,24 @@ TEST_F(Execution, ScansCommittedAndUncommittedRecordsInChunks) {
   EXPECT_EQ(seen, expected);
 }
 
+TEST_F(Execution, AnEntryKeepsNothingOfAnAppliedOne) {
+  const session_id session{7};
+  for (std::uint64_t index = 1; index <= 3; ++index) {
+    uncommitted->add({change_kind::put, std::to_string(index), "v"}, {index});
+    uncommitted->add(request_outcome{session, {index}, "reply"}, {index});
+    uncommitted->add(session_update{session, {index}}, {index});
+    const auto& content = uncommitted->seal_entry(0, node.id);
+    EXPECT_EQ(content.changes.size(), 1u);
+    EXPECT_EQ(content.outcomes.size(), 1u);
+    EXPECT_EQ(content.sessions.size(), 1u);
+
+    uncommitted->on_applied({index - 1});
+    EXPECT_TRUE(uncommitted->get(std::to_string(index)).has_value());
+    uncommitted->on_applied({index});
+    EXPECT_TRUE(uncommitted->empty());
+  }
+}
+
 TEST_F(Execution, RequestViewReflectsUncommittedClearsAndCounts) {
   {
     request_view t{*uncommitted, 0};

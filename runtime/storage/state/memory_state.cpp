@@ -17,7 +17,7 @@
 #include <functional>
 #include <limits>
 #include <map>
-#include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -26,7 +26,8 @@ namespace {
 
 constexpr std::size_t length_max = std::numeric_limits<std::uint32_t>::max();
 
-using ordered_key_set = std::set<std::string, std::less<>>;
+/// The blocks of the records with ordered keys. Each key points into its block.
+using ordered_index = std::map<std::string_view, const std::byte*>;
 
 std::uint32_t slot_of_hash(std::uint64_t hash) {
   return static_cast<std::uint32_t>(hash % state::slot_count);
@@ -54,6 +55,13 @@ class slot_tables {
   const slot_tree* find_tree(std::uint32_t slot) const {
     const auto found = trees_.find(slot);
     return found == trees_.end() ? nullptr : &found->second;
+  }
+  /// Returns the block of the record whose table_hash() is `hash`, or null if the key is absent.
+  const std::byte* find_block(std::uint64_t hash, std::string_view key) const {
+    const auto* table = find(slot_of_hash(hash));
+    if (const auto* block = table ? table->find(key, hash) : nullptr) return block;
+    const auto* tree = find_tree(slot_of_hash(hash));
+    return tree ? tree->find(key) : nullptr;
   }
   /// Stores a record whose table_hash() is `hash`. Returns true if the key is new.
   bool put(const keyed_hash& secret, std::uint64_t hash, const record_block::contents& record) {
@@ -108,7 +116,7 @@ class slot_tables {
   }
 
   /// The index of the ordered keys. It is kept here so that clear() frees it with the records.
-  ordered_key_set ordered_keys;
+  ordered_index ordered_blocks;
 
  private:
   static constexpr std::uint32_t group_slots = 32;
@@ -121,15 +129,9 @@ class slot_tables {
 class memory_state final : public state {
  public:
   record_bytes get(std::string_view key) const override {
-    const auto hash = hash_of(key);
-    const auto* table = tables_->find(slot_of_hash(hash));
-    const auto* block = table ? table->find(key, hash) : nullptr;
-    if (block == nullptr) {
-      if (const auto* tree = tables_->find_tree(slot_of_hash(hash))) block = tree->find(key);
-    }
-    if (!block) return std::nullopt;
-    const auto record = record_block::read(block);
-    return {record.value, record_heap::owner_of(block, record.size())};
+    const auto* block = tables_->find_block(hash_of(key), key);
+    if (block == nullptr) return std::nullopt;
+    return value_in(block);
   }
   void apply(std::span<const state_change> changes, const entry_id& entry) override {
     applied_ = entry;
@@ -165,17 +167,16 @@ class memory_state final : public state {
     return prefixes_.scan(first_slot, size_, budget, visit);
   }
   void read_range(const key_range& range, const range_visitor& visit) const override {
-    range_cursor keys{tables_->ordered_keys, range};
+    for (range_cursor next{tables_->ordered_blocks, range}; !next.is_done();) {
+      const auto& visited = next.current();
 
-    // Neighbouring keys lie in distant slots, so loading one record prefetches the next ones.
-    std::size_t prefetched = 0;
-    const value_loader load_value = [&] {
-      if (prefetched == 0) prefetched = prefetch_next(keys);
-      return get(keys.current());
-    };
-    while (!keys.is_done() && visit(keys.current(), load_value)) {
-      keys.advance();
-      if (prefetched > 0) --prefetched;
+      // Neighbouring keys may lie in distant blocks, so load the next while this one is visited.
+      next.advance();
+      if (!next.is_done()) {
+        understudy::prefetch(next.current().first.data());
+        understudy::prefetch(next.current().second);
+      }
+      if (!visit(visited.first, [&visited] { return value_in(visited.second); })) return;
     }
   }
   std::shared_ptr<const void> release_cleared() override { return std::move(cleared_); }
@@ -186,7 +187,13 @@ class memory_state final : public state {
   static constexpr std::uint32_t slots_per_step = 16;
   /// A clear frees up to this many records at once, and leaves more to release_cleared().
   static constexpr std::uint64_t inline_free_records_max = 1000;
+  /// The approximate size of an element of the ordered_index.
+  static constexpr std::size_t index_node_bytes = 64;
 
+  static record_bytes value_in(const std::byte* block) {
+    const auto record = record_block::read(block);
+    return {record.value, record_heap::owner_of(block, record.size())};
+  }
   std::uint64_t hash_of(std::string_view key) const { return table_hash(secret_, key_hash(key)); }
   const slot_table* find_table(std::uint32_t slot) const {
     return slot < slot_count ? tables_->find(slot) : nullptr;
@@ -238,18 +245,6 @@ class memory_state final : public state {
       if (const auto index = i - 4 * prefetch_distance; index < count) visit(index);
     }
   }
-  /// Prefetches as many records from `keys` on as for_each_prefetched() has in flight, and returns
-  /// their number.
-  std::size_t prefetch_next(range_cursor<ordered_key_set> keys) const {
-    std::array<std::uint64_t, 4 * prefetch_distance> hashes{};
-    std::size_t count = 0;
-    for (; count < hashes.size() && !keys.is_done(); keys.advance()) {
-      hashes[count] = key_hash(keys.current());
-      ++count;
-    }
-    prefetch({hashes.data(), count});
-    return count;
-  }
   void prefetch_buckets(std::uint64_t hash) const {
     if (const auto* table = tables_->find(slot_of_hash(hash))) table->prefetch_buckets(hash);
   }
@@ -267,10 +262,12 @@ class memory_state final : public state {
 
     // The slot knows the size of its records, so the total follows from the difference.
     bytes_ -= tables_->bytes_in_slot(hash);
-    if (change.kind == change_kind::put)
-      put(change.key, hash, change.value);
-    else
+    if (change.kind == change_kind::erased)
       erase(change.key, hash);
+    else if (is_ordered_key(change.key))
+      put_ordered(change.key, hash, change.value);
+    else
+      put(change.key, hash, change.value);
     bytes_ += tables_->bytes_in_slot(hash);
   }
   void put(std::string_view key, std::uint64_t hash, std::string_view value) {
@@ -281,25 +278,33 @@ class memory_state final : public state {
     if (!is_new) return;
     ++size_;
     prefixes_.on_insert(key);
-    if (is_ordered_key(key)) index(key, /*exists=*/true);
+  }
+  /// Like put(), and makes the index point to the record's block.
+  void put_ordered(std::string_view key, std::uint64_t hash, std::string_view value) {
+    // A record that stays in its block needs no search of the index.
+    if (tables_->at(slot_of_hash(hash)).try_overwrite(hash, {key, value})) return;
+
+    // The put frees the old block. The index points into that, and so may `key`.
+    const std::string copied_key{key};
+    const auto next = remove_from_index(key);
+    put(key, hash, value);
+    const auto* block = tables_->find_block(hash, copied_key);
+    tables_->ordered_blocks.emplace_hint(next, record_block::read(block).key, block);
+    bytes_ += index_node_bytes;
   }
   void erase(std::string_view key, std::uint64_t hash) {
-    // The index comes first, because the key may point into the erased record.
-    if (is_ordered_key(key)) index(key, /*exists=*/false);
+    // The index comes first, because it points into the erased record, and so may the key.
+    if (is_ordered_key(key)) remove_from_index(key);
     const bool was_present = tables_->erase(secret_, hash, key);
     if (was_present) --size_;
   }
-  /// Adds a key to the index of the ordered keys, or removes it.
-  void index(std::string_view key, bool exists) {
-    constexpr std::size_t node_bytes = 80;  // The approximate overhead of an element of the set.
-    auto& keys = tables_->ordered_keys;
-    if (exists) {
-      keys.emplace(key);
-      bytes_ += node_bytes + key.size();
-    } else if (const auto found = keys.find(key); found != keys.end()) {
-      bytes_ -= node_bytes + key.size();
-      keys.erase(found);
-    }
+  /// Removes `key` from the index, if it is there. Returns the position of the next higher key.
+  ordered_index::iterator remove_from_index(std::string_view key) {
+    auto& index = tables_->ordered_blocks;
+    const auto found = index.lower_bound(key);
+    if (found == index.end() || found->first != key) return found;
+    bytes_ -= index_node_bytes;
+    return index.erase(found);
   }
   /// Erases all records. Freeing many would block the event loop, so they go to `cleared_`.
   void clear() {

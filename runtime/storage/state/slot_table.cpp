@@ -6,6 +6,20 @@
 
 namespace understudy {
 
+namespace {
+
+/// Overwrites a value of the same size in place, unless a reply may share the block. Returns true
+/// if it has done so.
+bool try_overwrite_block(std::byte* block, const record_block::contents& record) {
+  const auto bytes = record_block::read(block).size();
+  if (bytes != record.size() || record_heap::owner_of(block, bytes) != nullptr) return false;
+  record.value.copy(reinterpret_cast<char*>(block + record_block::header_bytes),
+                    record.value.size());
+  return true;
+}
+
+}  // namespace
+
 slot_table::~slot_table() {
   for (std::uint32_t i = 0; i < capacity_; ++i)
     if (blocks()[i]) record_block::destroy(blocks()[i]);
@@ -101,18 +115,19 @@ slot_table::put_result slot_table::put(record_heap& heap, const keyed_hash& secr
     return put_result::inserted;
   }
 
-  // A value of the same size is overwritten in place, unless a reply may share the block.
   auto*& block = blocks()[bucket];
-  if (old_bytes == record.size() && record_heap::owner_of(block, old_bytes) == nullptr) {
-    record.value.copy(reinterpret_cast<char*>(block + record_block::header_bytes),
-                      record.value.size());
-  } else {
+  if (!try_overwrite_block(block, record)) {
     // Allocate first, because the key may point into the old block.
     auto* replacement = record_block::create(heap, record);
     record_block::destroy(block);
     block = replacement;
   }
   return put_result::replaced;
+}
+
+bool slot_table::try_overwrite(std::uint64_t hash, const record_block::contents& record) {
+  const auto bucket = locate(record.key, hash);
+  return bucket != not_found && try_overwrite_block(blocks()[bucket], record);
 }
 
 bool slot_table::erase(const keyed_hash& secret, std::uint64_t hash, std::string_view key) {

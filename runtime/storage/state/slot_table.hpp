@@ -67,6 +67,8 @@ class slot_table {
   /// a record that exceeds the table's limits, or whose hash many other keys share.
   put_result put(record_heap& heap, const keyed_hash& secret, std::uint64_t hash,
                  const record_block::contents& record);
+  /// Like put(), but returns false and changes nothing unless the record can stay in its block.
+  bool try_overwrite(std::uint64_t hash, const record_block::contents& record);
   bool erase(const keyed_hash& secret, std::uint64_t hash, std::string_view key);
   /// Empties the table, and passes the ownership of all blocks to the caller.
   std::vector<std::byte*> take_blocks();

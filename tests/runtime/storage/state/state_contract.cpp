@@ -316,6 +316,32 @@ TEST_P(State, ReadsRangesLikeAMapAlsoThroughAWriteSet) {
   EXPECT_EQ(scan().size(), model.size());
 }
 
+TEST_P(State, ReadsTheLatestValueOfARangeWhereverItsRecordHasMoved) {
+  const auto key = std::string{ordered_key_prefix} + "row";
+  const auto read_all = [&] {
+    std::vector<std::string> values;
+    const auto collect = [&](std::string_view found, const value_loader& load_value) {
+      EXPECT_EQ(found, key);
+      values.emplace_back(*load_value());
+      return true;
+    };
+    state->read_range(range_of_prefix(std::string{ordered_key_prefix}), collect);
+    return values;
+  };
+
+  // In memory, a record stays in its block, moves, can be shared, and ends up in a slot's tree.
+  char letter = 'a';
+  for (const std::size_t size : {8, 8, 100, 70'000, 70'000, 5'000'000, 8, 8}) {
+    const std::string value(size, letter);
+    ++letter;
+    put(key, value);
+    EXPECT_TRUE(read_all() == std::vector<std::string>{value}) << size;
+  }
+  erase(key);
+  EXPECT_TRUE(read_all().empty());
+  EXPECT_EQ(state->bytes(), 0u);
+}
+
 TEST_P(State, ListsEachKeyOnceInPagesAlsoInALargeSlot) {
   std::multiset<std::string> stored;
   for (int i = 0; i < 12'000; ++i)

@@ -116,7 +116,15 @@ std::optional<capnp::AnyPointer::Reader> staged_table::open_row(std::string_view
                                                                 record_bytes stored) {
   charge_.add(open_row_bytes + key.size() + (stored ? stored->size() : 0));
   if (!stored) return std::nullopt;
-  return *loaded_.emplace_back(std::move(stored));
+
+  auto root = root_without_reader(*stored);
+  if (!root) {
+    auto& reader = readers_.emplace_front(as_words(*stored), record_reader_options());
+    root = reader.getRoot<capnp::AnyPointer>();
+  }
+  if (stored.is_copy()) copies_.push_back(std::move(stored));
+  loaded_.push_back(*root);
+  return root;
 }
 
 /// Returns the start of each cursor of this table: the last 8 hex digits of a hash of its identity.
@@ -334,7 +342,7 @@ void staged_table::check_rows(capnp::StructSchema row, erased_text_check& texts)
     if (!each.replaced.isNull()) texts.add_stored(row, each.replaced);
     texts.add_output(row, written);
   }
-  for (const auto& each : loaded_) texts.add_input(row, *each);
+  for (const auto& each : loaded_) texts.add_input(row, each);
 }
 
 std::size_t staged_table::check_changes() const {

@@ -15,6 +15,7 @@
 #include "runtime/core/records/erased_text_check.hpp"
 #include "runtime/core/records/snapshots.hpp"
 
+#include <forward_list>
 #include <list>
 #include <map>
 #include <memory>
@@ -105,7 +106,9 @@ class staged_table final : public detail::table_access {
   std::size_t page_bytes_max_;
   std::vector<generation> generations_;  ///< The last is the current one.
   // All Readers and Builders stay valid until the handler returns.
-  std::list<stored_record<capnp::AnyPointer>> loaded_;
+  std::vector<capnp::AnyPointer::Reader> loaded_;
+  std::vector<record_bytes> copies_;  ///< The bytes of the loaded rows that the store has copied.
+  std::forward_list<capnp::FlatArrayMessageReader> readers_;  ///< See root_without_reader().
   std::list<written_row> written_;
   std::list<bool> cut_pages_;      ///< See raw_page::is_end_unnoticed.
   std::list<bool> trimmed_pages_;  ///< See raw_page::is_gap_unnoticed.

@@ -355,6 +355,14 @@ capnp::ReaderOptions record_reader_options() {
   return options;
 }
 
+// A MessageReader checks each pointer when it is followed. The pointers of a value that is smaller
+// than the reader itself are so few that checking all of them at once costs less than creating it.
+std::optional<capnp::AnyPointer::Reader> root_without_reader(std::string_view bytes) {
+  const bool is_small = bytes.size() <= sizeof(capnp::FlatArrayMessageReader);
+  if (!is_small || !is_flat_message(bytes)) return std::nullopt;
+  return capnp::readMessageUnchecked<capnp::AnyPointer>(as_words(bytes).begin() + 1);
+}
+
 std::vector<record_bytes> record_view::siblings(std::string_view key) {
   std::vector<record_bytes> result;
   if (auto value = get(key)) result.push_back(std::move(value));

@@ -273,6 +273,9 @@ class edit_builder final : private scratch_segment, public capnp::MessageBuilder
 /// Returns the reader options for trusted bytes that the service itself has stored. The options
 /// disable Cap'n Proto's traversal limit, so a handler can read a record any number of times.
 capnp::ReaderOptions record_reader_options();
+/// @internal Returns the root of the stored value `bytes`, or nullopt if reading the value takes a
+///   capnp::MessageReader. Most small values need none. The root is valid as long as `bytes` are.
+std::optional<capnp::AnyPointer::Reader> root_without_reader(std::string_view bytes);
 
 /// Declares that the running request may write. Call this function before expensive work.
 /// @throws rejected if the request must not write, because of its user's role or its read level.

@@ -135,6 +135,20 @@ TEST_F(Record, ReadingCorruptValueThrows) {
   EXPECT_THROW((void)r.read(), kj::Exception);
 }
 
+TEST_F(Record, NeedsNoReaderOnlyIfAllItsPointersStayInside) {
+  store("a", 5, "ada");
+  auto bytes = view.records.at("a");
+  const auto root = root_without_reader(bytes);
+  ASSERT_TRUE(root);
+  EXPECT_EQ(root->getAs<Account>().getOwner(), "ada");
+  EXPECT_FALSE(root_without_reader(""));
+
+  // The words are the segment table, the root pointer, the balance, and the pointer to the owner,
+  // whose second half has the length.
+  bytes.at(3 * sizeof(capnp::word) + 5) = '\x7f';
+  EXPECT_FALSE(root_without_reader(bytes));
+}
+
 class TypedRecords : public Record {};
 
 TEST_F(TypedRecords, ReturnSameObjectForSameKey) {

@@ -58,6 +58,8 @@ constexpr std::size_t page_rows_max = 10'000;
 constexpr std::uint64_t trimmed_rows_per_read = 1000;
 /// The memory that the handler holds for each row that it opens, beside the key and the value.
 constexpr std::size_t open_row_bytes = 320;
+/// The segment table and the root pointer of a stored row.
+constexpr std::size_t row_header_bytes = 2 * sizeof(capnp::word);
 /// The length of a table's id in the name of a row.
 constexpr std::size_t table_id_bytes = 16;
 
@@ -203,9 +205,17 @@ detail::raw_page staged_table::read(const key_range& keys, std::size_t limit,
   visit_rows(keys, [&](std::string_view key, const value_loader& load_value) {
     page.has_more = page.rows.size() == limit || bytes >= bytes_max;
     if (page.has_more) return false;
-    const bool is_written = generations_.back().changes.contains(key);
-    const auto row = (is_written ? find(key) : open_row(key, load_value())).value();
-    bytes += key.size() + row.targetSize().wordCount * sizeof(capnp::word);
+    capnp::AnyPointer::Reader row;
+    if (generations_.back().changes.contains(key)) {
+      row = find(key).value();
+      bytes += row.targetSize().wordCount * sizeof(capnp::word);
+    } else {
+      // A stored row has hardly any holes, so its size spares a walk through its objects.
+      auto stored = load_value();
+      bytes += stored->size() - std::min(stored->size(), row_header_bytes);
+      row = open_row(key, std::move(stored)).value();
+    }
+    bytes += key.size();
     page.rows.emplace_back(key, row);
     return true;
   });

@@ -51,6 +51,10 @@ void raw_record::discard() {
   stored_.reset();
 }
 
+void raw_record::adopt(record_bytes stored) {
+  stored_ = std::make_shared<loaded_value>(std::move(stored));
+}
+
 void raw_record::drop_builder() {
   if (builder_) retired_.push_back(std::move(builder_));
 }

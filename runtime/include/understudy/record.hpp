@@ -26,6 +26,7 @@
 #include <kj/function.h>
 
 #include <cstdint>
+#include <forward_list>
 #include <functional>
 #include <map>
 #include <memory>
@@ -67,7 +68,7 @@ class record_view {
   /// uncommitted.
   virtual bool empty() { return size() == 0; }
   /// Calls `f(key, value)` for the records from `cursor` on, until `budget` is exhausted. Start
-  /// with cursor 0. `f` must not modify the view.
+  /// with cursor 0. `f` may call get(), but must not modify the view.
   /// @returns the cursor for the next call, or 0 if the scan is complete.
   virtual std::uint32_t scan(std::uint32_t cursor, scan_budget& budget,
                              const record_callback& f) = 0;
@@ -313,6 +314,9 @@ class raw_record {
   /// @internal Drops the loaded value and the buffered changes without writing them. Called when
   ///   the key was modified directly in the view.
   void discard();
+  /// @internal Takes `stored` as the view's value, so that the record need not look it up. Call
+  ///   this function before any other.
+  void adopt(record_bytes stored);
 
  protected:
   /// @internal Returns the current value, which is a null pointer if the record does not exist.
@@ -377,6 +381,31 @@ class record : public raw_record {
   typename T::Builder reset() { return empty_value(capnp::Schema::from<T>()).template initAs<T>(); }
 };
 
+/// @internal The records that one call of records::scan() has found. Opening a record costs several
+///   times as much as finding it, so they are shown from here while the handler only looks at them.
+class scanned_chunk {
+ public:
+  /// @internal One record.
+  struct entry {
+    std::string key;     ///< The key of the record.
+    record_bytes value;  ///< The result of `get()`, or no value if the record has to be opened.
+  };
+
+  /// @internal Scans the records of `view` from `cursor` on.
+  scanned_chunk(record_view& view, std::uint32_t cursor);
+  /// @internal Returns the root of `value`, which is valid as long as this object and `value` are.
+  capnp::AnyPointer::Reader root_of(std::string_view value);
+
+  std::vector<entry> entries;     ///< The records in the order of the scan.
+  std::uint32_t next_cursor = 0;  ///< The result of the scan.
+  /// False once the handler may have changed one of the records. Their values then say nothing.
+  bool is_current = true;
+
+ private:
+  std::forward_list<capnp::FlatArrayMessageReader> readers_;
+  memory_charge charge_;
+};
+
 /// All records of type `T` in one partition, for handlers that access several records.
 template <class T>
 class records {
@@ -389,10 +418,9 @@ class records {
   /// Opens the record at `key`, whether or not the record exists. Within one request, the same key
   /// returns the same object until close() is called.
   record<T>& operator[](std::string_view key) {
-    if (!first_) return first_.emplace(view_, std::string{key});
+    open_scanned();
     if (auto* opened = find(key)) return *opened;
-    auto fresh = std::make_unique<record<T>>(view_, std::string{key});
-    return *open_.emplace(std::string{key}, std::move(fresh)).first->second;
+    return open_new(key);
   }
   /// Replaces the record at `key` with the value that `fill(T::Builder)` writes. `words_hint` is
   /// the expected size in 8-byte words. Unlike `operator[]`, this function keeps no record open and
@@ -404,6 +432,7 @@ class records {
     in_place_builder message{bytes, words_hint};
     fill(message.template initRoot<T>());
     message.finish();
+    open_scanned();
     if (auto* opened = find(key)) opened->discard();
     view_.overwrite(key, std::move(bytes));
   }
@@ -421,12 +450,13 @@ class records {
   /// Deletes all records. References that `operator[]` has returned remain usable and read as
   /// records that do not exist.
   void clear() {
+    open_scanned();
     for_each_open([](record<T>& opened) { opened.discard(); });
     view_.clear();
   }
   /// Scans the next chunk of records, like Redis's SCAN. Calls `f(std::string_view key, T::Reader)`
-  /// for at most a few thousand records. Opens each like `operator[]`, so `f` may change records,
-  /// and its arguments stay valid until close().
+  /// for at most a few thousand records. Each counts as open, as after `operator[]`, so `f` may
+  /// change records, and its arguments stay valid until close().
   ///
   /// Start with cursor 0, and continue in a later request or a later run of a periodic task. The
   /// node serves no other request while a handler runs, so scanning all records in one handler
@@ -434,19 +464,20 @@ class records {
   /// @returns the cursor for the next call, or 0 if the scan is complete.
   template <class F>
   [[nodiscard]] std::uint32_t scan(std::uint32_t cursor, F&& f) {
-    // Collect the keys first, because the view must not change while it is scanned.
-    std::vector<std::string> keys;
-    scan_budget budget;
+    // Collect the records first, because the view must not change while it is scanned. The chunk
+    // is shared, because `f` may call close().
     flush();
-    const auto next = view_.scan(cursor, budget, [&](std::string_view key, std::string_view bytes) {
-      keys.emplace_back(key);
-      budget.spend(bytes.size() / 1024);  // An open record may be a copy, so open about 4 MiB.
-    });
-    for (const auto& key : keys) {
-      auto& opened = (*this)[key];
+    const auto chunk = std::make_shared<scanned_chunk>(view_, cursor);
+    scanned_.push_back(chunk);
+    for (const auto& each : chunk->entries) {
+      if (chunk->is_current && each.value && find(each.key) == nullptr) {
+        f(std::string_view{each.key}, chunk->root_of(*each.value).template getAs<T>());
+        continue;
+      }
+      auto& opened = (*this)[each.key];
       if (opened.exists()) f(std::string_view{opened.key()}, opened.read());
     }
-    return next;
+    return chunk->next_cursor;
   }
   /// @internal Shows `f` the records where they lie, until `budget` is exhausted, as `f` can do.
   /// `f`
@@ -482,6 +513,8 @@ class records {
     flush();
     first_.reset();
     open_.clear();
+    for (const auto& chunk : scanned_) chunk->is_current = false;
+    scanned_.clear();
   }
 
  private:
@@ -490,6 +523,25 @@ class records {
     if (first_ && first_->key() == key) return &*first_;
     const auto it = open_.find(key);
     return it == open_.end() ? nullptr : it->second.get();
+  }
+  /// Opens the record at `key`, which must not be open yet.
+  record<T>& open_new(std::string_view key) {
+    if (!first_) return first_.emplace(view_, std::string{key});
+    auto fresh = std::make_unique<record<T>>(view_, std::string{key});
+    return *open_.emplace(std::string{key}, std::move(fresh)).first->second;
+  }
+  /// Opens the records that scans have found, before the handler can change one of them. An open
+  /// record follows the change, and knows that the handler has read it.
+  void open_scanned() {
+    // The current chunks are always the latest ones.
+    if (scanned_.empty() || !scanned_.back()->is_current) return;
+    for (const auto& chunk : scanned_) {
+      if (!chunk->is_current) continue;
+      chunk->is_current = false;
+      for (auto& each : chunk->entries)
+        if (each.value && find(each.key) == nullptr)
+          open_new(each.key).adopt(std::move(each.value));
+    }
   }
   template <class F>
   void for_each_open(F&& f) {
@@ -501,6 +553,7 @@ class records {
   /// The first opened record. Stored inline because most requests open only one record.
   std::optional<record<T>> first_;
   std::map<std::string, std::unique_ptr<record<T>>, std::less<>> open_;
+  std::vector<std::shared_ptr<scanned_chunk>> scanned_;  ///< The chunks since close().
 };
 
 }  // namespace understudy

@@ -1,6 +1,7 @@
 // Unit tests for `record` and `records`, the typed access of request handlers to stored records.
 #include <understudy/record.hpp>
 
+#include "runtime/core/records/write_rules.hpp"
 #include "tests/runtime/service/map_view.hpp"
 
 #include <gtest/gtest.h>
@@ -213,6 +214,53 @@ TEST_F(TypedRecords, MayBeChangedAndKeptInsideAScan) {
   EXPECT_EQ(richest.getBalance(), 7);
   EXPECT_EQ(stored("a"), 2);
   EXPECT_EQ(stored("b"), 8);
+}
+
+TEST_F(TypedRecords, AreLoadedOnceByAScanThatEditsThem) {
+  store("a", 1);
+  store("b", 7, std::string(1000, 'o'));
+  records<Account> all{view};
+  std::vector<Account::Reader> shown;
+  (void)all.scan(0, [&](std::string_view, Account::Reader account) { shown.push_back(account); });
+  all["a"].edit().setBalance(2);
+  all["b"].edit().setBalance(8);
+  all.flush();
+  EXPECT_EQ(view.gets, 2);
+  ASSERT_EQ(shown.size(), 2u);
+  EXPECT_EQ(shown[0].getBalance(), 1);
+  EXPECT_EQ(shown[1].getOwner().size(), 1000u);
+}
+
+TEST_F(TypedRecords, ShowAScanTheChangesThatItsCallbackHasMade) {
+  using accounts = records<Account>;
+  const auto scan_with = [&](const std::function<void(accounts&)>& change) {
+    store("a", 1);
+    store("b", 2);
+    accounts all{view};
+    std::string scanned;
+    (void)all.scan(0, [&](std::string_view key, Account::Reader account) {
+      scanned += std::string{key} + std::to_string(account.getBalance());
+      if (key == "a") change(all);
+    });
+    return scanned;
+  };
+  const auto put = [](accounts& all) { all.put("b", 8, [](auto out) { out.setBalance(3); }); };
+  const auto close_and_put = [&](accounts& all) {
+    all.close();
+    put(all);
+  };
+  EXPECT_EQ(scan_with(put), "a1b3");
+  EXPECT_EQ(scan_with(close_and_put), "a1b3");
+  EXPECT_EQ(scan_with([](accounts& all) { all["b"].edit().setBalance(4); }), "a1b4");
+  EXPECT_EQ(scan_with([](accounts& all) { all.clear(); }), "a1");
+}
+
+TEST_F(TypedRecords, KeepTheUnknownFieldsOfARecordThatAScanHasShown) {
+  store("a", 1, "ada");
+  records<ledger::Balance> all{view};  // Like an older version of Account, which lacks the owner.
+  (void)all.scan(0, [](auto, auto) {});
+  all["a"].reset().setAmount(2);
+  EXPECT_THROW(all.flush(), dropped_field_error);
 }
 
 TEST_F(TypedRecords, RemainEditableAfterSize) {

@@ -14,6 +14,7 @@
 #include "runtime/ports/whole_file.hpp"
 #include "runtime/storage/snapshot/snapshot_format.hpp"
 
+#include <kj/common.h>
 #include <rocksdb/perf_context.h>
 
 #include <algorithm>
@@ -22,6 +23,7 @@
 #include <limits>
 #include <optional>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 namespace understudy::rocks {
@@ -95,6 +97,13 @@ std::optional<std::uint32_t> visit_within_budget(rocksdb::Iterator& it, scan_bud
   return std::nullopt;
 }
 
+/// Returns a copy of `value`, which is aligned, and stays valid when RocksDB evicts the block.
+record_bytes copy_of(const rocksdb::Slice& value) {
+  auto copy = std::make_unique_for_overwrite<char[]>(std::max<std::size_t>(value.size(), 1));
+  std::memcpy(copy.get(), value.data(), value.size());
+  return {std::move(copy), value.size()};
+}
+
 rocksdb::WriteOptions no_wal_options() {
   rocksdb::WriteOptions options;
   options.disableWAL = true;
@@ -159,15 +168,17 @@ void rocks_state::throw_if_failed(const rocksdb::Status& outcome) const {
 
 record_bytes rocks_state::get(std::string_view key) const {
   const disk_wait_scope reading;
-  // The result is a copy, which is aligned, and stays valid when RocksDB evicts the block.
   encode_key(key_buffer_, slot_of(key), key);
+
+  // A scan has already found the record that it is visiting, and its visitor changes nothing.
+  if (scanning_ != nullptr && scanning_->key().ToStringView() == key_buffer_)
+    return copy_of(scanning_->value());
+
   rocksdb::PinnableSlice value;
   const auto outcome = db_->db().Get({}, db_->db().DefaultColumnFamily(), key_buffer_, &value);
   if (outcome.IsNotFound()) return std::nullopt;
   throw_if_failed(outcome);
-  auto copy = std::make_unique_for_overwrite<char[]>(std::max<std::size_t>(value.size(), 1));
-  std::memcpy(copy.get(), value.data(), value.size());
-  return {std::move(copy), value.size()};
+  return copy_of(value);
 }
 
 // -- Applying entries
@@ -278,6 +289,8 @@ std::uint32_t rocks_state::scan_slots(std::uint32_t first_slot, std::uint32_t en
     const auto before = skipped_key_count();
     encode_key(begin, first_slot, std::exchange(bookmark, {}));
     it->Seek(begin);
+    const auto restore =
+        kj::defer([this, outer = std::exchange(scanning_, it.get())] { scanning_ = outer; });
     if (const auto next = visit_within_budget(*it, budget, visit)) return *next;
     throw_if_failed(it->status());
 

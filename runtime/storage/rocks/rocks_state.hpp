@@ -91,6 +91,8 @@ class rocks_state final : public state, public persistent_state {
   // -- caches, which reads fill
   mutable empty_ranges empty_ranges_;
   mutable prefix_index prefixes_;
+  /// While a scan calls its visitor, the iterator that is at the visited record.
+  mutable const rocksdb::Iterator* scanning_ = nullptr;
 
   // -- scratch state for the entry that is being applied
   rocksdb::WriteBatch batch_;

@@ -90,8 +90,9 @@ class state {
   /// Calls `visit` for the records in hash slot (bucket of keys) `first_slot` and the following
   /// slots, until `budget` is spent. Visits whole slots, and at least one slot, unless `budget` has
   /// a slot_bookmark. Returns the slot at which to resume, or 0 if the scan is complete. Values are
-  /// 8-byte aligned. `visit` must not modify the state. If `budget` has a key_prefix(), the scan
-  /// may skip the other keys.
+  /// 8-byte aligned. `visit` must not modify the state. It may keep a value by calling get(), which
+  /// does not search the disk for the visited record. If `budget` has a key_prefix(), the scan may
+  /// skip the other keys.
   virtual std::uint32_t scan(std::uint32_t first_slot, scan_budget& budget,
                              const record_callback& visit) const = 0;
   /// Visits the records with ordered keys in `range`, in the direction of the range, until `visit`

@@ -193,6 +193,25 @@ TEST_F(RocksScan, SkipsABoundedNumberOfClearedKeysPerCall) {
   EXPECT_EQ(scan_all(), 10);
 }
 
+TEST_F(RocksScan, NeedsNoLookupForTheRecordThatItVisits) {
+  change(change_kind::put, 0, 100);
+  const auto& lookups = rocksdb::get_perf_context()->get_from_memtable_count;
+  std::vector<record_bytes> kept;
+  scan_budget all{SIZE_MAX};
+  state->scan(0, all, [&](std::string_view key, std::string_view) {
+    const auto before = lookups;
+    kept.push_back(state->get(key));
+    EXPECT_EQ(lookups, before);
+    EXPECT_FALSE(state->get("missing"));
+  });
+  ASSERT_EQ(kept.size(), 100u);
+  for (const auto& each : kept) EXPECT_EQ(*each, "v");
+
+  const auto before = lookups;
+  EXPECT_TRUE(state->get("0"));
+  EXPECT_GT(lookups, before);
+}
+
 TEST_F(RocksScan, FindsAPrefixAmongMoreKeysThanItsIndexHolds) {
   const auto kind = kind_prefix("account");
   for (int i = 0; i < 5000; ++i) {

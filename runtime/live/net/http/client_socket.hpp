@@ -1,63 +1,49 @@
 #pragma once
-/// One client's socket on KJ's event loop, with its buffers and its TLS.
+/// One client's socket, with its buffers and its TLS.
 ///
 /// Each event starts a turn, which sends and receives one bounded piece and then calls the owner,
-/// so that no client can hold up the others. A request costs few promises, and usually no timer.
-/// The output leaves in pieces, each of which the client must take within a deadline.
+/// so that no client can hold up the others. The output leaves in pieces, each of which the client
+/// must take within a deadline.
 
-#include "runtime/core/transport/kj_support.hpp"
 #include "runtime/live/net/http/http_exchange.hpp"
+#include "runtime/live/net/http/socket_events.hpp"
 #include "runtime/live/net/tls/tls_acceptor.hpp"
 
-#include <kj/async-io.h>
-#include <kj/async-unix.h>
-
 #include <array>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 
 namespace understudy {
 
-/// The KJ event loop that the sockets of one thread share.
-struct socket_events {
-  kj::AsyncIoContext io = start_kj_event_loop();
-  std::uint64_t arrivals = 0;  ///< How often a socket has become readable.
-};
-
-class client_socket final : private kj::TaskSet::ErrorHandler {
+class client_socket {
  public:
-  /// The client has the time `progress` to accept each piece of output.
+  /// The client has the time `progress` to accept each piece of output. close() calls `on_close`,
+  /// which must arrange that the socket is destroyed after the current turn or poll.
   client_socket(socket_events& events, tls_connection& client, duration progress,
-                std::function<void()> on_turn)
+                std::function<void()> on_turn, std::function<void()> on_close)
       : input(std::move(client.plaintext)),
         has_input_ended(client.channel && client.channel->state() == tls_state::closed),
         socket_(std::move(client.socket)),
         tls_(std::move(client.channel)),
-        observer_(events.io.unixEventPort, socket_.get(), observer::OBSERVE_READ_WRITE),
-        timer_(events.io.provider->getTimer()),
+        watch_(
+            events, socket_.get(), [this](std::uint32_t flags) { on_events(flags); },
+            [this] { turn(); }),
         progress_(progress),
-        on_turn_(std::move(on_turn)) {
-    tasks_.add(watch_input(events));
-    tasks_.add(observer_.whenWriteDisconnected().then([this] {
-      // After shut_down(), the input must be read to its end.
-      if (is_shut_down_)
-        wake();
-      else
-        close();
-    }));
-
+        on_turn_(std::move(on_turn)),
+        on_close_(std::move(on_close)) {
     // The TLS handshake may have left input behind, for which no event will come.
     wake();
   }
 
-  /// Resolves after close(). The owner then destroys the socket.
-  kj::Promise<void> when_closed() { return kj::mv(closed_->promise); }
-  void close() { closed_->fulfiller->fulfill(); }
+  void close() {
+    if (std::exchange(is_open_, false)) on_close_();
+  }
   /// Returns a function with which any thread can call close(). Only the socket's own thread may
-  /// touch a KJ promise, and the socket may be gone by the time that this thread runs.
+  /// touch the socket, which may be gone by the time that this thread runs.
   std::function<void()> make_closer(std::shared_ptr<http_mailbox> own) const {
-    return [mailbox = std::move(own), closed = std::weak_ptr{closed_}] {
-      const auto close = [closed] {
-        if (const auto alive = closed.lock()) alive->fulfiller->fulfill();
+    return [mailbox = std::move(own), self = std::weak_ptr{self_}] {
+      const auto close = [self] {
+        if (const auto alive = self.lock()) (*alive)->close();
       };
       if (mailbox->is_socket_thread())
         close();
@@ -66,28 +52,10 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
     };
   }
 
-  /// Returns the time of the thread's last poll. The timers of all threads read the same clock.
-  time_point now() const {
-    return time_point{duration{(timer_.now() - kj::origin<kj::TimePoint>()) / kj::NANOSECONDS}};
-  }
-  /// Starts another turn, after the events that are queued now.
-  void wake() {
-    if (std::exchange(is_woken_, true)) return;
-    tasks_.add(kj::evalLater([this] {
-      is_woken_ = false;
-      turn();
-    }));
-  }
-  /// Starts a turn at `time` or earlier, after which the owner must call this function again.
-  ///
-  /// Each request postpones the connection's deadline. An earlier timer is therefore left running,
-  /// which saves setting a new one for each request.
-  void wake_by(time_point time) {
-    if (time >= alarm_at_) return;
-    alarm_at_ = time;
-    auto delay = timer_.afterDelay((time - now()).count() * kj::NANOSECONDS);
-    alarm_ = delay.then([this] { ring(); }).eagerlyEvaluate(nullptr);
-  }
+  // See socket_events::watch.
+  time_point now() const { return watch_.now(); }
+  void wake() { watch_.wake(); }
+  void wake_by(time_point time) { watch_.wake_by(time); }
 
   /// Queues `bytes` for the client, and sends as much as one piece at once. If `shared` is not
   /// null, it follows without being copied as a whole, and nothing more may be queued until it has
@@ -117,41 +85,45 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
   bool has_input_ended;
 
  private:
-  using observer = kj::UnixEventPort::FdObserver;
   static constexpr std::size_t read_bytes_max = 16u << 10;
   static constexpr std::size_t piece_bytes_max = 64u << 10;
 
-  void taskFailed(kj::Exception&&) override { close(); }
-  bool is_open() const { return closed_->fulfiller->isWaiting(); }
   bool can_receive() const {
     return is_readable_ && !has_input_ended && input.size() < read_bytes_max / 2;
   }
 
   /// Reads from the socket whenever it becomes readable, and then queues a turn.
   ///
-  /// The thread thus reads all ready sockets before it runs the first turn. That keeps first the
+  /// The thread thus reads all sockets of a poll before it runs their turns. That keeps first the
   /// kernel's code and then the handler's code in the processor's caches (cohort scheduling).
-  kj::Promise<void> watch_input(socket_events& events) {
-    return observer_.whenBecomesReadable().then([this, &events] {
-      ++events.arrivals;
+  void on_events(std::uint32_t flags) try {
+    // After shut_down(), the input must be read to its end.
+    const bool is_disconnected = (flags & (EPOLLHUP | EPOLLERR)) != 0;
+    if (is_disconnected && !is_shut_down_) {
+      close();
+      return;
+    }
+
+    if (is_disconnected || (flags & (EPOLLIN | EPOLLRDHUP)) != 0) {
       is_readable_ = true;
+      may_be_at_end_ = (flags & (EPOLLHUP | EPOLLRDHUP)) != 0;
       if (can_receive()) receive();
       wake();
-      return watch_input(events);
-    });
+    }
+    if (!is_writable_ && (flags & EPOLLOUT) != 0) {
+      is_writable_ = true;
+      wake();
+    }
+  } catch (...) {  // A failure, such as a lack of memory, ends only this connection.
+    close();
   }
 
-  void ring() {
-    alarm_at_ = time_point::max();
-    wake();
-  }
-
-  void turn() {
+  void turn() try {
     // Each of these steps may close the socket.
     if (can_receive()) receive();
-    if (is_open()) flush();
-    if (is_open()) on_turn_();
-    if (!is_open()) return;
+    if (is_open_) flush();
+    if (is_open_) on_turn_();
+    if (!is_open_) return;
 
     // An idle connection holds no buffer.
     if (input.empty()) std::string{}.swap(input);
@@ -166,6 +138,8 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
       wake_by(*piece_due_at_);
     else
       close();
+  } catch (...) {
+    close();
   }
 
   /// Reads once from the socket, and appends the plaintext to `input`.
@@ -184,7 +158,7 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
     const std::string_view bytes{buffer.data(), static_cast<std::size_t>(count)};
     // After a short read, the socket is empty, so skip the next read, which would fail with EAGAIN.
     // The exception is a client that has closed its side: the next read must find that end.
-    is_readable_ = bytes.size() == size || observer_.atEndHint().orDefault(true);
+    is_readable_ = bytes.size() == size || may_be_at_end_;
     has_input_ended = bytes.empty();
 
     // TLS may reply by itself, for example with an alert, which goes out with the current piece.
@@ -245,20 +219,16 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
 
     // The socket is full, so go on once it has room again.
     is_writable_ = false;
-    tasks_.add(observer_.whenBecomesWritable().then([this] {
-      is_writable_ = true;
-      turn();
-    }));
   }
 
   const owned_socket socket_;
   const std::unique_ptr<tls_channel> tls_;  ///< Null without TLS.
-  observer observer_;
-  kj::Timer& timer_;
+  socket_events::watch watch_;
   const duration progress_;
   const std::function<void()> on_turn_;
-  const std::shared_ptr<kj::PromiseFulfillerPair<void>> closed_ =
-      std::make_shared<kj::PromiseFulfillerPair<void>>(kj::newPromiseAndFulfiller<void>());
+  const std::function<void()> on_close_;
+  /// Tells the functions of make_closer() whether this object still exists.
+  const std::shared_ptr<client_socket*> self_ = std::make_shared<client_socket*>(this);
   std::string output_;
   std::shared_ptr<const std::string> shared_output_;  ///< Follows `output_`.
   std::size_t output_taken_ = 0;  ///< The bytes of the current buffer that have gone to `piece_`.
@@ -266,11 +236,9 @@ class client_socket final : private kj::TaskSet::ErrorHandler {
   std::optional<time_point> piece_due_at_;  ///< Set while the client has yet to take `piece_`.
   bool is_readable_ = true;                 ///< False while a read would find nothing.
   bool is_writable_ = true;                 ///< False while the kernel's send buffer is full.
-  bool is_woken_ = false;                   ///< True while a turn is queued.
+  bool may_be_at_end_ = true;  ///< False if the last event has shown the client's side as open.
   bool is_shut_down_ = false;
-  time_point alarm_at_ = time_point::max();  ///< When `alarm_` starts a turn.
-  kj::Promise<void> alarm_ = nullptr;
-  kj::TaskSet tasks_{*this};
+  bool is_open_ = true;
 };
 
 }  // namespace understudy

@@ -66,15 +66,18 @@ struct response_form {
 /// transport of its exchange_driver.
 class http_connection final : private exchange_transport {
  public:
+  /// For `on_close`, see client_socket.
   http_connection(socket_events& events, tls_connection& client, http_shared_state& server,
-                  std::shared_ptr<http_mailbox> mailbox, bool has_used_grace)
+                  std::shared_ptr<http_mailbox> mailbox, bool has_used_grace,
+                  std::function<void()> on_close)
       : server_(server),
         table_(*server.table),
         mailbox_(std::move(mailbox)),
         peer_(peer_address_text(client.socket.get())),
         port_(server.port_of(client.socket)),
         certificate_(client.client),
-        socket_(events, client, server.timeouts.progress, [this] { take_turn(); }),
+        socket_(
+            events, client, server.timeouts.progress, [this] { take_turn(); }, std::move(on_close)),
         deadline_(socket_.now() + 2 * server.timeouts.header),
         output_{socket_.make_closer(mailbox_)},
         entry_(table_.add(output_.evict, has_used_grace)) {}
@@ -83,8 +86,6 @@ class http_connection final : private exchange_transport {
     count_head(0);
     table_.remove(entry_);
   }
-
-  kj::Promise<void> when_closed() { return socket_.when_closed(); }
 
  private:
   enum class stage {

@@ -23,10 +23,11 @@ void http_mailbox::post(item next) {
   std::unique_lock lock{mutex_};
   if (closed_) return;
   socket_items_.push_back(std::move(next));
-  // The first work item has already caused a wake-up, and run_posted() takes all items at once.
+  // The socket thread already knows of the first work item, and run_posted() takes all at once.
   if (socket_items_.size() > 1) return;
+  has_posted_items_ = true;
   lock.unlock();
-  (void)::eventfd_write(wakeup_.get(), 1);
+  if (!is_socket_thread()) (void)::eventfd_write(wakeup_.get(), 1);
 }
 
 void http_mailbox::run_posted() {
@@ -34,6 +35,7 @@ void http_mailbox::run_posted() {
   // Run the work items without the lock, because an item may post further items.
   std::unique_lock lock{mutex_};
   const auto items = std::exchange(socket_items_, {});
+  has_posted_items_ = false;
   lock.unlock();
   for (const auto& each : items) each();
 }

@@ -29,8 +29,10 @@ class http_mailbox {
   explicit http_mailbox(std::shared_ptr<http_mailbox> worker = nullptr);
 
   /// Queues a work item for the socket thread. Only the first work item in the queue causes a
-  /// wake-up.
+  /// wake-up, and only if it comes from another thread.
   void post(item next);
+  /// Returns true if work items wait for run_posted(). The socket thread must not sleep then.
+  bool has_posted_items() const { return has_posted_items_; }
   /// Runs the posted work items. The calling thread counts as the socket thread.
   void run_posted();
   /// Returns a descriptor that reports an edge-triggered read event for each wake-up.
@@ -55,6 +57,7 @@ class http_mailbox {
   std::mutex mutex_;
   std::condition_variable worker_has_items_;
   std::vector<item> socket_items_;
+  std::atomic<bool> has_posted_items_{false};  ///< Changes only under the lock.
   std::deque<item> worker_items_;
   /// Fair queuing: each conversion is keyed by the value of `converted_bytes_` at which it would
   /// end if the worker served all of them in parallel. Small ones go first, and large ones do not

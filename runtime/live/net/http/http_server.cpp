@@ -8,6 +8,8 @@
 
 #include <algorithm>
 #include <array>
+#include <list>
+#include <map>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
@@ -38,8 +40,11 @@ class connection_dispatcher {
     auto& target = threads_[dispatched_++ % threads_.size()];
     ++in_transit_;
     const auto adopt = [this, &target, client = std::move(client)] {
-      // KJ throws if the kernel has no memory to watch another socket.
-      (void)kj::runCatchingExceptions([&] { target.adopt(*client); });
+      try {
+        target.adopt(*client);
+      } catch (const std::exception&) {
+        // The kernel has no memory to watch another socket, so the connection is dropped.
+      }
       --in_transit_;
     };
     if (target.mailbox->is_socket_thread())
@@ -78,130 +83,171 @@ bool has_stalled_in_backlog(int socket, duration grace) {
   return head.find("\r\n\r\n") == std::string_view::npos;
 }
 
+/// Accepts the connections of one listener without TLS, one in each of its turns.
+class cleartext_acceptor {
+ public:
+  cleartext_acceptor(socket_events& events, const owned_socket& listener, http_shared_state& server,
+                     connection_dispatcher& dispatcher)
+      : listener_(listener.get()),
+        port_(server.port_of(listener)),
+        table_(*server.table),
+        dispatcher_(dispatcher),
+        watch_(
+            events, listener_, [this](std::uint32_t) { on_backlog(); }, [this] { accept(); }) {
+    watch_.wake();
+  }
+
+ private:
+  /// A further connection in the backlog does not end a pause.
+  void on_backlog() {
+    if (std::exchange(awaits_backlog_, false)) watch_.wake();
+  }
+
+  void pause(std::chrono::milliseconds length) { watch_.wake_by(watch_.now() + length); }
+
+  /// Accepts at most one connection, and arranges the next attempt.
+  void accept() {
+    constexpr std::chrono::milliseconds short_pause{1};
+    constexpr std::chrono::milliseconds long_pause{100};
+    if (!dispatcher_.make_room(port_)) return pause(short_pause);
+
+    owned_socket socket{::accept4(listener_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
+    if (socket) {
+      set_socket_option(socket.get(), IPPROTO_TCP, TCP_NODELAY, 1);
+      dispatcher_.dispatch(
+          std::make_shared<tls_connection>(tls_connection{std::move(socket), nullptr}));
+      return watch_.wake();
+    }
+    if (errno == EAGAIN) {
+      awaits_backlog_ = true;
+      return;
+    }
+
+    // Most errors concern only the connection, for example because the client has left.
+    const bool lacks_resources =
+        errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM;
+    if (!lacks_resources) return pause(short_pause);
+
+    // The process has no descriptor left. Without a pause, retrying would occupy the thread.
+    table_.close_idle(1);
+    pause(long_pause);
+  }
+
+  const int listener_;
+  const http_port port_;
+  http_connection_table& table_;
+  connection_dispatcher& dispatcher_;
+  bool awaits_backlog_ = false;
+  socket_events::watch watch_;
+};
+
 /// The event loop of one socket thread. The loop serves its connections and runs the posted work
 /// items.
-class http_loop final : private kj::TaskSet::ErrorHandler {
+class http_loop {
  public:
   http_loop(http_shared_state& server, connection_dispatcher& dispatcher, socket_thread& own)
       : server_(server), table_(*server.table), dispatcher_(dispatcher), mailbox_(own.mailbox) {
     own.adopt = [this](tls_connection& client) { serve(client); };
-    // Poll the sockets and the timers even if one fast client always has more input. A new
-    // connection needs several polls, and an event of an upload decrypts and copies kilobytes.
-    io_.waitScope.setBusyPollInterval(32);
+    wakeup_.wake_by(events_.now() + memory_trim_interval);
   }
 
   /// Serves until the server stops, and then finishes the responses in progress. Meanwhile accepts
   /// the cleartext connections of `listeners`, for all threads.
   void run(const std::vector<owned_socket>& listeners) {
-    observer wakeup{io_.unixEventPort, mailbox_->wakeup_descriptor(), observer::OBSERVE_READ};
+    std::list<cleartext_acceptor> acceptors;
+    for (const auto& each : listeners) acceptors.emplace_back(events_, each, server_, dispatcher_);
 
-    // Each of these promises runs in the background until it is destroyed.
-    kj::Vector<kj::Promise<void>> accepting;
-    for (const auto& each : listeners) {
-      auto backlog = kj::heap<observer>(io_.unixEventPort, each.get(), observer::OBSERVE_READ);
-      auto forever = accept_forever(each.get(), server_.port_of(each), *backlog);
-      accepting.add(forever.attach(kj::mv(backlog)).eagerlyEvaluate(nullptr));
-    }
-    const auto trimming = trim_forever().eagerlyEvaluate(nullptr);
-
-    // Run the posted work items. The connections are served during each wait.
+    run_posted();
     while (!server_.stopping) {
-      // Ask for the wake-up first, so that a work item that is posted from now on is not missed.
-      auto woken = wakeup.whenBecomesReadable();
-      mailbox_->run_posted();
-      if (server_.stopping) break;
-      woken.wait(io_.waitScope);
-      serve_ready_sockets();
+      serve_sockets();
+      run_posted();
     }
 
     // Accept nothing more, and give the responses in progress one second to finish.
-    accepting.clear();
-    const auto deadline = timer_.now() + kj::SECONDS;
+    acceptors.clear();
+    const auto deadline = events_.now() + std::chrono::seconds{1};
     do {
       table_.close_idle(SIZE_MAX);
-      mailbox_->run_posted();
-      timer_.afterDelay(kj::MILLISECONDS).wait(io_.waitScope);
+      run_posted();
+      poll_and_serve(events_.now() + std::chrono::milliseconds{1});
     } while (table_.count(table_.busy) + table_.count(table_.streaming) > 0 &&
-             timer_.now() < deadline);
+             events_.now() < deadline);
   }
 
  private:
-  using observer = kj::UnixEventPort::FdObserver;
+  /// Runs the posted work items, and then the turns that send their responses.
+  void run_posted() {
+    mailbox_->run_posted();
+    run_turns();
+  }
 
-  /// Serves the sockets for as long as further requests keep arriving, but for at most 1 ms.
+  /// Serves the sockets until a work item is posted. Then goes on for as long as further requests
+  /// keep arriving, but for at most 1 ms.
   ///
   /// The posted work items wait meanwhile. One of them submits the requests collected so far as a
   /// batch, and a larger batch costs all threads and nodes less for each request.
-  void serve_ready_sockets() {
-    const auto deadline = timer_.now() + kj::MILLISECONDS;
-    for (bool has_arrivals = true; has_arrivals && timer_.now() < deadline;) {
-      const auto arrivals_before = events_.arrivals;
-      io_.unixEventPort.poll();
+  void serve_sockets() {
+    bool is_busy = poll_and_serve();
+    while (!mailbox_->has_posted_items()) is_busy = poll_and_serve();
 
-      // Run all turns that the poll has queued.
-      kj::evalLast([] {}).exclusiveJoin(timer_.atTime(deadline)).wait(io_.waitScope);
-      has_arrivals = events_.arrivals != arrivals_before;
+    const auto deadline = events_.now() + std::chrono::milliseconds{1};
+    while (is_busy && events_.now() < deadline) is_busy = poll_and_serve();
+  }
+
+  /// Waits until there is work, but at most until `until`, and then runs some turns. Returns false
+  /// if there were none.
+  bool poll_and_serve(time_point until = time_point::max()) {
+    events_.poll(mailbox_->has_posted_items() ? events_.now() : until);
+    const bool has_turns = events_.has_turns();
+    run_turns();
+    return has_turns;
+  }
+
+  /// Runs as many turns as one poll can queue. More would let fast clients, which always have
+  /// further input, keep the others from being polled. With fewer, the input that has been read
+  /// would pile up.
+  void run_turns() {
+    destroy_closed();
+    for (int i = 0; i < socket_events::events_per_poll_max && events_.has_turns(); ++i) {
+      events_.run_next_turn();
+      destroy_closed();
     }
   }
 
-  kj::Promise<void> trim_forever() {
-    return timer_.afterDelay(memory_trim_interval.count() * kj::MILLISECONDS).then([this] {
-      mailbox_->trim_threads_if_due(server_.node.get());
-      return trim_forever();
-    });
-  }
-
-  kj::Promise<void> accept_forever(int listener, http_port port, observer& backlog) {
-    return kj::evalLater(
-               [this, listener, port, &backlog] { return accept(listener, port, backlog); })
-        .then([this, listener, port, &backlog] { return accept_forever(listener, port, backlog); });
-  }
-
-  /// Accepts at most one connection, and resolves when the next attempt is due. KJ's own listener
-  /// would tie the socket to this thread.
-  kj::Promise<void> accept(int listener, http_port port, observer& backlog) {
-    if (!dispatcher_.make_room(port)) return timer_.afterDelay(kj::MILLISECONDS);
-
-    owned_socket socket{::accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC)};
-    if (socket) {
-      set_socket_option(socket.get(), IPPROTO_TCP, TCP_NODELAY, 1);
-      dispatcher_.dispatch(
-          std::make_shared<tls_connection>(tls_connection{std::move(socket), nullptr}));
-      return kj::READY_NOW;
+  void destroy_closed() {
+    // Destroying a connection may close another one.
+    while (!closed_.empty()) {
+      const int descriptor = closed_.back();
+      closed_.pop_back();
+      connections_.erase(descriptor);
     }
-    if (errno == EAGAIN) return backlog.whenBecomesReadable();
+  }
 
-    // Most errors concern only the connection, for example because the client has left.
-    const bool lacks_resources =
-        errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM;
-    if (!lacks_resources) return timer_.afterDelay(kj::MILLISECONDS);
-
-    // The process has no descriptor left. Without a pause, retrying would occupy the thread.
-    table_.close_idle(1);
-    return timer_.afterDelay(100 * kj::MILLISECONDS);
+  void trim() {
+    mailbox_->trim_threads_if_due(server_.node.get());
+    wakeup_.wake_by(events_.now() + memory_trim_interval);
   }
 
   /// Starts to serve a new connection.
   void serve(tls_connection& client) {
+    const int descriptor = client.socket.get();
     // Otherwise, each silent connection in the backlog would delay a probe behind it once more.
     const bool has_used_grace =
-        !client.channel && has_stalled_in_backlog(client.socket.get(), server_.timeouts.grace);
-    auto connection = kj::heap<http_connection>(events_, client, server_, mailbox_, has_used_grace);
-    auto served = connection->when_closed();
-    connections_.add(served.attach(kj::mv(connection)));
+        !client.channel && has_stalled_in_backlog(descriptor, server_.timeouts.grace);
+    connections_.try_emplace(descriptor, events_, client, server_, mailbox_, has_used_grace,
+                             [this, descriptor] { closed_.push_back(descriptor); });
   }
-
-  /// Ignores an I/O error, which has closed the affected connection.
-  void taskFailed(kj::Exception&&) override {}
 
   http_shared_state& server_;
   http_connection_table& table_;
   connection_dispatcher& dispatcher_;
   const std::shared_ptr<http_mailbox> mailbox_;
   socket_events events_;
-  kj::AsyncIoContext& io_ = events_.io;
-  kj::Timer& timer_ = io_.provider->getTimer();
-  kj::TaskSet connections_{*this};
+  /// The mailbox's events only have to end the wait of a poll. The turns serve to trim the memory.
+  socket_events::watch wakeup_{events_, mailbox_->wakeup_descriptor(), [](std::uint32_t) {},
+                               [this] { trim(); }};
+  std::vector<int> closed_;  ///< The keys of the connections that have yet to be destroyed.
+  std::map<int, http_connection> connections_;  ///< By descriptor.
 };
 
 }  // namespace

@@ -1,6 +1,6 @@
 #pragma once
-/// The HTTP/1.1 server for the ports `admin` and `http`, on KJ's event loop. Connections stay alive
-/// between requests, and responses can stream. Slow clients do not delay other clients.
+/// The HTTP/1.1 server for the ports `admin` and `http`. Connections stay alive between requests,
+/// and responses can stream. Slow clients do not delay other clients.
 ///
 /// One or more socket threads take the new connections in turn, and never block. A connection stays
 /// on its thread, so "the socket thread" of a request is the thread of the request's connection.

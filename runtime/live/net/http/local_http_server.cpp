@@ -188,6 +188,7 @@ struct local_http_server::loop {
 
   /// Waits for `time`, or for a work item.
   void sleep_until(time_point time) const {
+    if (mailbox->has_posted_items()) return;
     const int wakeup = mailbox->wakeup_descriptor();
     (void)is_readable_within(clamp_to_ms(time - now()), wakeup);
 

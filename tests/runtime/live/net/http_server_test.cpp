@@ -125,6 +125,26 @@ TEST_F(HttpServer, RepliesDespiteSlowClientsAndPendingRequests) {
   EXPECT_TRUE(others.front()->read_last_responses().ends_with("at last"));
 }
 
+TEST_F(HttpServer, AcceptsAndRepliesWhileWorkItemsNeverEnd) {
+  std::atomic<int> rounds{0};
+  std::atomic<bool> is_over{false};
+  const std::function<void(const http_reply&)> repeat = [&](const http_reply& reply) {
+    if (is_over) return reply.send({200, "over"});
+    ++rounds;
+    reply.run_on_socket_thread([&repeat, reply] { repeat(reply); });
+  };
+  server->serve([&](const http_request& request, const http_reply& reply) {
+    if (request.path == "/end") is_over = true;
+    repeat(reply);
+  });
+  const raw_http endless{where.port};
+  endless.send("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n");
+  EXPECT_TRUE(test::eventually([&] { return rounds > 100; }));
+  EXPECT_EQ(status("/end"), 200);
+  EXPECT_TRUE(endless.read_until("over").ends_with("over"));
+  server.reset();
+}
+
 TEST_F(HttpServer, ClosesTheLongestIdleConnectionAtTheLimit) {
   serve_few(milliseconds{0});
   std::deque<raw_http> silent;

@@ -21,14 +21,13 @@ std::string percent_encode(std::string_view text) {
   return kj::encodeUriComponent(kj::arrayPtr(text.data(), text.size())).cStr();
 }
 
-/// Returns true if `target` is a path that decoding and normalizing would not change.
-bool is_plain_path(std::string_view target) {
-  const auto is_plain = [](char c) {
-    return is_ascii_alnum(c) || c == '/' || c == ':' || c == '-' || c == '_';
-  };
-  return target.starts_with('/') && std::ranges::all_of(target, is_plain) &&
-         target.find("//") == target.npos;
-}
+/// The characters of a path that need neither encoding nor a further check.
+constexpr auto is_verbatim_character = [] {
+  std::array<bool, 256> table{};
+  for (std::size_t i = 0; i < 128; ++i) table[i] = is_ascii_alnum(static_cast<char>(i));
+  for (const unsigned char each : std::string_view{"/:-_"}) table[each] = true;
+  return table;
+}();
 
 /// Returns the text after the status code, or an empty text, which HTTP allows (RFC 9112, 4).
 const char* reason_phrase(int status) {
@@ -161,10 +160,20 @@ http_headers login_challenge(bool has_own_login) {
   return {{"WWW-Authenticate", "Basic realm=\"understudy\""}};
 }
 
+bool is_verbatim_path(std::string_view target) {
+  char previous = 0;
+  for (const char c : target) {
+    const bool ends_empty_segment = c == '/' && previous == '/';
+    if (ends_empty_segment || !is_verbatim_character[static_cast<unsigned char>(c)]) return false;
+    previous = c;
+  }
+  return target.starts_with('/');
+}
+
 std::string encode_target(const http_request& request) {
   // KJ also encodes the slashes between the segments, so restore those.
   constexpr std::string_view encoded_slash = "%2F";
-  auto target = is_plain_path(request.path) ? request.path : percent_encode(request.path);
+  auto target = is_verbatim_path(request.path) ? request.path : percent_encode(request.path);
   for (auto at = target.find(encoded_slash); at != target.npos; at = target.find(encoded_slash, at))
     target.replace(at, encoded_slash.size(), "/");
 
@@ -177,11 +186,6 @@ std::string encode_target(const http_request& request) {
 }
 
 bool decode_target(const char* target, http_request& request) {
-  if (is_plain_path(target)) {  // kj::Url would allocate several times for each segment.
-    request.path = target;
-    return true;
-  }
-
   const bool is_absolute = target[0] != '/';
   const auto context = is_absolute ? kj::Url::HTTP_PROXY_REQUEST : kj::Url::HTTP_REQUEST;
   KJ_IF_MAYBE (url, kj::Url::tryParse(target, context)) {

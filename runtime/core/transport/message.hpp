@@ -95,6 +95,9 @@ bool names_media_type(const http_request& request, const char* header, std::stri
 /// secret of a user, unless the application `has_own_login`.
 http_headers login_challenge(bool has_own_login = false);
 
+/// Returns true if `target` is only a path, which no encoding, decoding or normalizing changes. May
+/// return false for such a path too.
+bool is_verbatim_path(std::string_view target);
 /// Returns the percent-encoded path and query of `request`.
 std::string encode_target(const http_request& request);
 /// Decodes `target` into the path and the query of `request`. The host of an absolute URL replaces

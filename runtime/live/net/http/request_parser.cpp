@@ -115,6 +115,12 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
   /// Sets the path and the query. Runs only at the end of the head, so that an unfinished head
   /// holds little more than its bytes, and so that a refusal can have the CORS headers.
   void take_target() {
+    // Such a path passes all checks below, and decoding it would allocate for each segment.
+    if (is_verbatim_path(target_)) {
+      request.path = std::move(target_);
+      return;
+    }
+
     if (!is_valid_target(target_))
       reject(400, "the URL is malformed");
     else if (has_vanishing_segment(target_))

@@ -99,6 +99,23 @@ TEST_F(RequestParsing, RefusesDotSegmentsInTheDecodedPath) {
   EXPECT_EQ(read("GET /a%2F%2F...%2F.b%252F..?c=/../ HTTP/1.1\r\n\r\n").path, "/a//.../.b%2F..");
 }
 
+// The parser takes a verbatim path without any further check.
+TEST(HttpMessage, DecodesAVerbatimPathToItself) {
+  for (const char* each : {"", "a", "//a", "/a//b", "/a/../b", "/a%2F", "/a?b", "/a#b", "http:/a"})
+    EXPECT_FALSE(is_verbatim_path(each)) << each;
+
+  int verbatim = 0;
+  for (int code = 1; code < 256; ++code) {
+    const auto path = std::string{"/a"} + static_cast<char>(code) + "b/";
+    if (!is_verbatim_path(path)) continue;
+    ++verbatim;
+    http_request request;
+    EXPECT_TRUE(decode_target(path.c_str(), request));
+    EXPECT_EQ(request.path, path);
+  }
+  EXPECT_EQ(verbatim, 66);
+}
+
 TEST_F(RequestParsing, RefusesHeadWithoutABody) {
   const raw_http client{server->port()};
   client.send("HEAD /healthz HTTP/1.1\r\nHost: h\r\nContent-Length: 1000\r\n\r\n");

@@ -142,9 +142,8 @@ class http_connection final : private exchange_transport {
     if (!parsed.has_head) {
       const bool is_admissible = parsed.parse_head(rest);
       // The table counts enough for a complete head of the usual size.
-      constexpr std::size_t usual_head_bytes = 1u << 10;
       const auto bytes = head_bytes_ + socket_.input.size() - rest.size();
-      count_head(is_admissible && bytes <= usual_head_bytes ? 0 : bytes);
+      count_head(is_admissible && bytes <= usual_request_head_bytes ? 0 : bytes);
       if (auto refusal = is_admissible ? admit_head(parsed) : std::nullopt) {
         refuse(std::move(*refusal));
         return;

@@ -85,6 +85,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
   }
 
   bool parse_head(std::string_view& input) override {
+    if (!has_head) lines_.reserve(std::min(input.size(), usual_request_head_bytes));
     while (!rejection && !has_head && !input.empty()) take_line(input);
     return !rejection && has_head;
   }
@@ -173,7 +174,9 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     // End the line with the CRLF that Beast needs. Also drop the blanks with which some clients pad
     // the size of a chunk.
     const auto kept = has_head ? line.find_last_not_of(" \t") + 1 : line.size();
-    lines_.replace(line_start_ + kept, lines_.npos, "\r\n");
+    lines_.resize(line_start_ + kept);
+    lines_ += '\r';
+    lines_ += '\n';
     end_line(is_empty);
     line_start_ = lines_.size();
   }
@@ -203,8 +206,10 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     // Beast would look for the closing quote of a chunk extension in the following lines.
     if (is_empty && is_in_body && !is_done()) reject(400, "a chunk extension is malformed");
 
+    // Free the buffer after the head, and after a long request line, which `target_` holds now.
     lines_.erase(0, used);
-    if (!is_in_body) lines_.shrink_to_fit();
+    const bool is_oversized = is_empty || used > usual_request_head_bytes;
+    if (!is_in_body && is_oversized) lines_.shrink_to_fit();
   }
 
   /// Passes `bytes` to Beast, and returns how many of them Beast has used.
@@ -273,7 +278,8 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     // Join the values of a repeated header with commas (RFC 9110, 5.3), and cookies as RFC 9113
     // does.
     const std::string_view value{field_value.data(), field_value.size()};
-    const auto [at, is_new] = request.headers.try_emplace({name.data(), name.size()}, value);
+    const auto [at, is_new] =
+        request.headers.emplace(std::string_view{name.data(), name.size()}, value);
     if (!is_new) at->second.append(id == beast::field::cookie ? "; " : ", ").append(value);
 
     // Exactly one header may frame the body, or a proxy could see the request end elsewhere.

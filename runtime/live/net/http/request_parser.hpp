@@ -19,6 +19,9 @@
 
 namespace understudy {
 
+/// Few requests have a larger head than this.
+constexpr std::size_t usual_request_head_bytes = 1u << 10;
+
 /// Has what the parser has read so far. The implementation is hidden, because Beast's headers are
 /// expensive to compile.
 struct request_parser {

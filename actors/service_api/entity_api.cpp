@@ -196,14 +196,14 @@ void read_request_options(entity_target& target, const http_request& request) {
       throw rejected{"id: " + target.handler->name() + " has no late reply"};
     target.resumed = request.query.find("id")->second;
     detail::check_request_id(target.resumed);
-    target.cancels = request.method == "DELETE";
-  } else if (request.method == "DELETE") {
+    target.cancels = request.has_method("DELETE");
+  } else if (request.has_method("DELETE")) {
     throw rejected{"id: DELETE cancels an open request; send it to the Location of the 202"};
-  } else if (request.method == "GET" && !target.handler->is_read_only) {
+  } else if (request.has_method("GET") && !target.handler->is_read_only) {
     throw rejected{
         "send the request " + target.handler->name() +
         " with POST; to read an entity whose key ends like this, write the slash as %2F"};
-  } else if (request.method == "GET") {
+  } else if (request.has_method("GET")) {
     // A browser that reconnects repeats its first URL, so the header overrides the parameter.
     if (const auto given = request.query.find("cursor"); given != request.query.end())
       target.cursor = given->second;
@@ -289,9 +289,9 @@ void write_node_addresses(message::ServiceList::Builder out, const node_context&
 
 call_body call_body::take_from(routed_request& call) {
   auto& request = call.request;
-  call_body body{std::move(request.body),
-                 names_media_type(request, "Content-Type", capnp_content_type),
-                 names_media_type(request, "Accept", capnp_content_type), request.method == "POST"};
+  call_body body{
+      std::move(request.body), names_media_type(request, "Content-Type", capnp_content_type),
+      names_media_type(request, "Accept", capnp_content_type), request.has_method("POST")};
   if (body.is_posted) return body;
 
   // A URL cannot carry binary data, so a Cap'n Proto request comes as base64.
@@ -339,7 +339,7 @@ result<entity_target> resolve_entity(const service& owner, const std::string& na
   const auto slash = last_separator(rest, request);
   const bool ends_with_request =
       slash != std::string_view::npos && entity->find_public(rest.substr(slash + 1)) != nullptr;
-  if (request.method != "GET" || ends_with_request) {
+  if (!request.has_method("GET") || ends_with_request) {
     if (slash == std::string_view::npos)
       return failure{errc::not_found,
                      "the path of a call is /api/v1/services/SERVICE/ENTITY/KEY/REQUEST"};

@@ -57,7 +57,7 @@ bool matches_path(std::string_view pattern, const http_request& request,
 /// Returns false if `row` shares its path with another row, and is not meant for `request`.
 bool is_selected_by(const route& row, const http_request& request) {
   if (row.has(route::by_first_parameter))
-    return request.query.contains(std::string{row.parameters.front().name});
+    return request.query.contains(row.parameters.front().name);
   return !row.has(route::event_stream) || names_media_type(request, "Accept", "text/event-stream");
 }
 
@@ -115,7 +115,7 @@ std::string describe_parameters(const route& row) {
 /// they have held (RFC 9110, 13.1). No resource has a modification date or ranges, so the RFC
 /// demands that If-Modified-Since, If-Unmodified-Since and If-Range are ignored.
 status check_preconditions(const route& row, const http_request& request) {
-  const bool is_read = request.method == "GET";
+  const bool is_read = request.has_method("GET");
   if (request.headers.contains(if_match_header) && (is_read || row.role == user_role::operate))
     return failure{errc::invalid_input, "If-Match: only a write to a service can be conditional"};
 
@@ -214,7 +214,7 @@ std::optional<http_response> admit(const route& row, routed_request& call) {
                                 : no_caller_response();
   // The loss journal holds only the writes of entities.
   const bool may_be_replay =
-      request.method == "POST" && std::string_view{row.path}.ends_with("{request}");
+      request.has_method("POST") && std::string_view{row.path}.ends_with("{request}");
   if (access.is_replay() && !may_be_replay)
     return http_error(400, "only the POST of an entity's request can replay a lost write");
   if (auto refusal = check_role_of_route(row, call)) return refusal;

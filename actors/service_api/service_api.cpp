@@ -239,7 +239,7 @@ void service_api::execute_call(const call_target& target, routed_request& call) 
   if (settings != nullptr && has_coordinator(settings->replication))
     adapt_to_leaderless(*options, settings->reads);
   if (const auto* entity = std::get_if<entity_target>(&target))
-    options->read_only |= request.method == "GET" || entity->handler->is_read_only;
+    options->read_only |= request.has_method("GET") || entity->handler->is_read_only;
 
   // The parameter `node` selects one instance of an actor that runs on each node.
   const auto* actor = node_->entity_host->find_actor(name);

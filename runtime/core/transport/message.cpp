@@ -62,8 +62,14 @@ const char* reason_phrase(int status) {
 bool case_insensitive_less::operator()(std::string_view a, std::string_view b) const {
   // A request looks up many headers that it lacks, and the sizes settle most of those comparisons.
   if (a.size() != b.size()) return a.size() < b.size();
-  return std::ranges::lexicographical_compare(
-      a, b, [](char x, char y) { return ascii_lower(x) < ascii_lower(y); });
+  for (std::size_t i = 0; i < a.size(); ++i) {
+    // Most clients spell a name as the server does.
+    if (a[i] == b[i]) continue;
+    const char x = ascii_lower(a[i]);
+    const char y = ascii_lower(b[i]);
+    if (x != y) return x < y;
+  }
+  return false;
 }
 
 http_response http_error(int status, std::string_view text) {
@@ -89,7 +95,7 @@ http_response http_status(int status, const char* word, const std::string& warni
 }
 
 bool is_open_to_all(const http_request& request) {
-  if (request.method != "GET") return false;
+  if (!request.has_method("GET")) return false;
   return request.path == "/healthz" || request.path == "/readyz" ||
          request.path == "/api/v1/node-keys";
 }
@@ -139,7 +145,7 @@ http_response without_cluster_details(http_response response) {
 
 bool names_media_type(const http_request& request, const char* header, std::string_view type) {
   const auto found = request.headers.find(header);
-  if (found == request.headers.end()) return false;
+  if (found == request.headers.end() || found->second.size() < type.size()) return false;
 
   // The value is a list such as "text/html, application/json;q=0.5", in any case and spacing.
   const auto value = to_lower(found->second);

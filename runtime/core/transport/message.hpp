@@ -7,6 +7,7 @@
 #include "runtime/core/users/user_table.hpp"
 
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -25,6 +26,7 @@ struct case_insensitive_less {
 };
 
 using http_headers = std::map<std::string, std::string, case_insensitive_less>;
+using http_query = std::multimap<std::string, std::string, std::less<>>;
 
 /// The two ports of a node's HTTP server. To a browser they are different origins, so a script on a
 /// page of the application cannot use an operator's routes.
@@ -34,10 +36,13 @@ enum class http_port {
 };
 
 struct http_request {
+  /// Compares the sizes first, which `==` with a literal does not.
+  bool has_method(std::string_view name) const { return method == name; }
+
   std::string method;  ///< GET or POST
   std::string path;    ///< The decoded URL path, without the query.
   std::string body;
-  std::multimap<std::string, std::string> query = {};  ///< The decoded URL query parameters.
+  http_query query = {};  ///< The decoded URL query parameters.
   http_headers headers = {};
   /// The identity that the server has verified. The server removes the Authorization header.
   login client = {};

@@ -2,12 +2,13 @@
 /// The client of actors/admin/http/operator_api.hpp, which `entities` and `pending` share.
 
 #include "apps/cli/commands/cluster_target.hpp"
+#include "runtime/core/transport/message.hpp"
 
 #include <nlohmann/json.hpp>
 
 namespace understudy {
 
-using query_parameters = std::multimap<std::string, std::string>;
+using query_parameters = http_query;
 
 /// Ends the command with `code`, after printing the text.
 struct command_failure : std::runtime_error {

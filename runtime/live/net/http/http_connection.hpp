@@ -198,7 +198,7 @@ class http_connection final : private exchange_transport {
              port_ == http_port::application};
     // OPTIONS is a browser's CORS preflight. It carries no login, so it gets its response here,
     // which also ends the connection.
-    if (request.method == "OPTIONS") return origin.response;
+    if (request.has_method("OPTIONS")) return origin.response;
 
     // Identify the client. The handler gets the login, but never the secret.
     request.peer = peer_;

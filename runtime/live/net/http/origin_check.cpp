@@ -20,9 +20,10 @@ std::string host_without_port(std::string_view authority) {
   return std::string{host};
 }
 
-std::string host_header_of(const http_headers& headers) {
+std::string_view host_header_of(const http_headers& headers) {
   const auto at = headers.find("Host");
-  return at == headers.end() ? "" : at->second;
+  if (at == headers.end()) return {};
+  return at->second;
 }
 
 /// Returns the CORS headers for a page of `origin`, or none if the page must not read the response.
@@ -75,7 +76,7 @@ origin_decision check_origin(const http_request& request, const node_context* no
   }
 
   // A foreign page reaches the handler only if the settings allow its origin.
-  if (request.method == "OPTIONS")
+  if (request.has_method("OPTIONS"))
     decision.response = preflight_response(decision.cors);
   else if (decision.is_foreign && decision.cors.empty())
     decision.response =

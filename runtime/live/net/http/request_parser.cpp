@@ -317,7 +317,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     line_bytes_ = 0;
     line_count_ = 0;
 
-    if (request.method != "POST" && (chunked() || missing_data_ > 0))
+    if (!request.has_method("POST") && (chunked() || missing_data_ > 0))
       reject(400, "this method takes no body; only POST does");
     if (!is_http_1_0 && !request.headers.contains("Host"))  // RFC 9112, 3.2
       reject(400, "the header Host is missing");
@@ -325,7 +325,7 @@ class beast_parser final : public request_parser, private beast::basic_parser<tr
     if (missing_data_ > http_body_max) reject_large_body();
     take_target();
 
-    is_watch = request.method == "GET" && !is_head && is_service_request(request) &&
+    is_watch = request.has_method("GET") && !is_head && is_service_request(request) &&
                names_media_type(request, "Accept", "text/event-stream");
   }
 

@@ -70,7 +70,7 @@ TEST_F(AdminApi, PassesOnTheRequestedAcknowledgementMode) {
 }
 
 TEST_F(AdminApi, PassesOnTheRequestedReadMode) {
-  const auto send = [&](std::multimap<std::string, std::string> query) {
+  const auto send = [&](http_query query) {
     return AdminApi::send_request(
         {"POST", "/api/v1/services/things/Everything", R"({"text":"x"})", query});
   };
@@ -94,7 +94,7 @@ TEST_F(AdminApi, PassesOnTheRequestedReadMode) {
 // If a misspelled parameter were ignored, a write could get a weaker durability guarantee than the
 // client requested.
 TEST_F(AdminApi, RejectsUnknownAndDuplicateParameters) {
-  const auto send = [&](std::multimap<std::string, std::string> query, const char* path) {
+  const auto send = [&](http_query query, const char* path) {
     return AdminApi::send_request({"POST", path, R"({"text":"x"})", std::move(query)});
   };
   const char* request = "/api/v1/services/things/Everything";
@@ -227,7 +227,7 @@ TEST_F(AdminApi, DistinguishesRejectedFromUnknownOutcomes) {
 // A read has no side effects, so a read that timed out is rejected and safe to retry.
 TEST_F(AdminApi, ReportsATimedOutReadAsRetryable) {
   script->drops_requests = true;
-  const auto late = [&](std::multimap<std::string, std::string> query) {
+  const auto late = [&](http_query query) {
     return send_request({"POST", "/api/v1/services/things/Everything", R"({"text":"x"})", query});
   };
   for (const auto* reads : {"linearizable", "1s", "local"}) {

@@ -275,7 +275,7 @@ TEST_F(Routes, AuditACommandThatIsOnlyQueuedAsUnknown) {
 TEST_F(Routes, RefuseAllInputThatTheyDoNotDeclare) {
   for (const auto& row : rows) {
     SCOPED_TRACE(row.path);
-    const auto expect_refusal = [&](const std::multimap<std::string, std::string>& query) {
+    const auto expect_refusal = [&](const http_query& query) {
       const auto response = send(row, [&](auto& out) { out.query = query; });
       EXPECT_EQ(response.status, 400);
       EXPECT_THAT(response.body, HasSubstr(query.begin()->first + ": "));

@@ -81,8 +81,7 @@ TEST_F(RequestParsing, DecodesPathQueryAndHeaders) {
       read("GET /a%20b/+?x=1%262&y=a+b&z&x=3 HTTP/1.1\r\nHost: h:1\r\nACCEPT:  */* \r\n\r\n");
   EXPECT_EQ(got.method, "GET");
   EXPECT_EQ(got.path, "/a b/+");
-  const std::multimap<std::string, std::string> query{
-      {"x", "1&2"}, {"x", "3"}, {"y", "a b"}, {"z", ""}};
+  const http_query query{{"x", "1&2"}, {"x", "3"}, {"y", "a b"}, {"z", ""}};
   EXPECT_EQ(got.query, query);
   EXPECT_EQ(got.headers.at("accept"), "*/*");
 }

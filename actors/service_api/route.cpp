@@ -257,7 +257,7 @@ std::uint64_t routed_request::number(const char* parameter, std::uint64_t fallba
   return parse_number<std::uint64_t>(text(parameter)).value_or(fallback);
 }
 
-void serve_route(const std::vector<route>& routes, const node_ptr& node, http_request request,
+void serve_route(const std::vector<route>& routes, const node_ptr& node, http_request&& request,
                  const http_reply& reply) {
   // Find the row.
   std::vector<std::string> names;

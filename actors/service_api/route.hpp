@@ -104,7 +104,7 @@ struct route {
 /// Finds the first row that matches `request`, checks the rights, the caller, the parameters and
 /// the body, and runs the handler. Audits each request that needs the role `operate`. Call on the
 /// socket thread. `routes` must outlive the HTTP server.
-void serve_route(const std::vector<route>& routes, const node_ptr& node, http_request request,
+void serve_route(const std::vector<route>& routes, const node_ptr& node, http_request&& request,
                  const http_reply& reply);
 
 }  // namespace understudy

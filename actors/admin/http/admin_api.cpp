@@ -247,7 +247,7 @@ void admin_api::keep_only_public_paths() {
   });
 }
 
-void admin_api::handle(http_request request, const http_reply& reply) const {
+void admin_api::handle(http_request&& request, const http_reply& reply) const {
   if (const auto rejection = reject_if_misdirected(*node_, request)) return reply.send(*rejection);
   serve_route(routes_, node_, std::move(request), reply);
 }

@@ -53,7 +53,7 @@ class admin_api {
   const std::vector<route>& routes() const { return routes_; }
 
   /// Handles one request of the http_server. This object must outlive the server.
-  void handle(http_request request, const http_reply& reply) const;
+  void handle(http_request&& request, const http_reply& reply) const;
 
  private:
   using snapshot_ptr = std::shared_ptr<const node_snapshot>;

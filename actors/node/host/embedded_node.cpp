@@ -187,7 +187,7 @@ class embedded_node::runner final : public node_owner, public std::enable_shared
     const std::lock_guard lock{http_mutex_};
     node_ = node;
     http_ = std::make_unique<local_http_server>(
-        [api](http_request request, const http_reply& reply) {
+        [api](http_request&& request, const http_reply& reply) {
           api->handle(std::move(request), reply);
         },
         node);

@@ -369,7 +369,7 @@ void node_runner::start(running_node& n) {
   shutdown_.owner().on_actors_started(*n.assembly, n.live->node());
   if (!n.http) return;
   auto api = n.assembly->make_api(n.live->node());
-  n.http->serve([api](http_request request,
+  n.http->serve([api](http_request&& request,
                       const http_reply& reply) { api->handle(std::move(request), reply); },
                 {}, n.live->node(), n.assembly->http_threads());
 }

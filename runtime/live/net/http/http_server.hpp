@@ -135,7 +135,7 @@ class http_server {
  public:
   /// The callback for each HTTP request. Runs on the socket thread, so it must return quickly and
   /// must not block. With several socket threads, the calls overlap.
-  using handler = std::function<void(http_request, const http_reply&)>;
+  using handler = std::function<void(http_request&&, const http_reply&)>;
 
   /// Listens on `address`. Connections wait until serve() is called. `names` lists the accepted
   /// host names in addition to the host of `address` and this machine's name. Returns the errors of

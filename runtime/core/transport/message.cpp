@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <array>
+#include <span>
 #include <utility>
 
 #include "messages/http.capnp.h"
@@ -214,27 +215,35 @@ bool decode_target(const char* target, http_request& request) {
   return false;
 }
 
-std::string serialize_http_head(const http_response& response, std::string_view framing) {
+std::string serialize_http_head(const http_response& response, const http_framing& framing) {
+  using namespace std::string_view_literals;
   constexpr std::size_t usual_head_bytes = 256;
   std::string head;
   head.reserve(usual_head_bytes);
-  head.append("HTTP/1.1 ").append(std::to_string(response.status)).append(" ");
-  head.append(reason_phrase(response.status)).append("\r\n").append(framing);
+  head.append("HTTP/1.1 "sv).append(std::to_string(response.status)).append(" "sv);
+  head.append(reason_phrase(response.status)).append("\r\n"sv);
+
+  if (framing.is_last) head.append("Connection: close\r\n"sv);
+  if (framing.is_chunked) head.append("Transfer-Encoding: chunked\r\n"sv);
+  if (framing.length)
+    head.append("Content-Length: "sv).append(std::to_string(*framing.length)).append("\r\n"sv);
 
   // A line break in a value would let a client inject a header.
   const auto add = [&head](std::string_view name, std::string_view value) {
-    head.append(name).append(": ");
-    for (const char c : value) head += static_cast<unsigned char>(c) < ' ' ? ' ' : c;
-    head.append("\r\n");
+    head.append(name).append(": "sv).append(value);
+    for (char& c : std::span{head}.last(value.size()))
+      if (static_cast<unsigned char>(c) < ' ') c = ' ';
+    head.append("\r\n"sv);
   };
   add("Content-Type", response.content_type);
   for (const auto& [name, value] : response.headers) add(name, value);
-  return std::move(head.append("\r\n"));
+  head.append("\r\n"sv);
+  return head;
 }
 
 std::string serialize_http(const http_response& response) {
-  const auto length = "Content-Length: " + std::to_string(response.body.size()) + "\r\n";
-  return serialize_http_head(response, "Connection: close\r\n" + length) + response.body;
+  return serialize_http_head(response, {.is_last = true, .length = response.body.size()}) +
+         response.body;
 }
 
 }  // namespace understudy

@@ -109,9 +109,17 @@ std::string encode_target(const http_request& request);
 /// the Host header (RFC 9112, 3.2.2). Returns false if the URL is malformed.
 bool decode_target(const char* target, http_request& request);
 
-/// Returns the status line and the headers of `response`, with the header lines `framing`. Control
+/// Tells a client where a response ends. A body with neither a length nor chunks ends with the
+/// connection.
+struct http_framing {
+  bool is_last = false;  ///< True if the connection closes after the response.
+  std::optional<std::size_t> length = {};
+  bool is_chunked = false;
+};
+
+/// Returns the status line and the headers of `response`, with those for `framing`. Control
 /// characters in a value become spaces, because a line break would start a new header.
-std::string serialize_http_head(const http_response& response, std::string_view framing);
+std::string serialize_http_head(const http_response& response, const http_framing& framing);
 /// Returns `response` in wire format, as the last response of a connection.
 std::string serialize_http(const http_response& response);
 

@@ -171,6 +171,12 @@ class client_socket {
   /// Moves the next piece of the output to `piece_`, and frees a buffer after its last piece.
   void take_next_piece() {
     const bool is_shared = output_.empty();
+    // Cleartext that fits into one piece needs no copy.
+    if (!tls_ && !is_shared && output_.size() <= piece_bytes_max) {
+      piece_ = std::exchange(output_, {});
+      return;
+    }
+
     const std::string_view source = is_shared ? *shared_output_ : output_;
     const auto next = source.substr(output_taken_, piece_bytes_max);
     if (tls_)

@@ -316,7 +316,7 @@ class http_connection final : private exchange_transport {
 
   void send_response(http_response response) override {
     if (form_->is_public) response = without_cluster_details(std::move(response));
-    response = for_browser(std::move(response), form_->cors, form_->is_watch);
+    adapt_to_browser(response, form_->cors, form_->is_watch);
 
     // A node that is about to stop makes its clients connect anew, so that they find another node.
     const bool is_departing = server_.node && server_.node->departure->has_begun();
@@ -324,9 +324,7 @@ class http_connection final : private exchange_transport {
 
     // The response to HEAD has the headers of the full response, but no body.
     const auto length = (response.shared_body ? *response.shared_body : response.body).size();
-    auto head = serialize_http_head(
-        response,
-        fmt::format("{}Content-Length: {}\r\n", is_last_ ? "Connection: close\r\n" : "", length));
+    auto head = serialize_http_head(response, {.is_last = is_last_, .length = length});
     if (form_->is_head)
       socket_.send(std::move(head));
     else
@@ -335,10 +333,9 @@ class http_connection final : private exchange_transport {
 
   /// An HTTP/1.0 client knows no chunks, so its stream ends with the connection (RFC 9112, 6.3).
   bool start_stream(http_response head) override {
-    const std::string coding = form_->is_http_1_0 ? "" : "Transfer-Encoding: chunked\r\n";
-    head = for_browser(std::move(head), form_->cors, form_->is_watch);
+    adapt_to_browser(head, form_->cors, form_->is_watch);
     is_last_ = true;
-    socket_.send(serialize_http_head(head, "Connection: close\r\n" + coding));
+    socket_.send(serialize_http_head(head, {.is_last = true, .is_chunked = !form_->is_http_1_0}));
     return !form_->is_head;
   }
 

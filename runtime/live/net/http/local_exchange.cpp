@@ -77,7 +77,7 @@ void local_exchange::connect(std::function<void()> wake_server, http_headers hea
 
 void local_exchange::respond(http_response response, bool is_stream,
                              std::shared_ptr<const void> ticket) {
-  response = for_browser(std::move(response), added_headers_, is_watch_);
+  adapt_to_browser(response, added_headers_, is_watch_);
   if (is_head_) response.body.clear();
 
   std::unique_lock lock{mutex_};

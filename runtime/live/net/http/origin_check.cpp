@@ -86,14 +86,13 @@ origin_decision check_origin(const http_request& request, const node_context* no
   return decision;
 }
 
-http_response for_browser(http_response response, const http_headers& cors, bool is_watch) {
+void adapt_to_browser(http_response& response, const http_headers& cors, bool is_watch) {
   if (is_watch && response.status == 503)
     response = {200, "retry: 1000\n\nevent: stale\ndata: " + response.body + "\n\n",
                 "text/event-stream"};
   // A cache or a CDN would otherwise give the reply for one user to another. Pages set the header.
   response.headers.emplace("Cache-Control", "no-store");
   response.headers.insert(cors.begin(), cors.end());
-  return response;
 }
 
 status check_host(const http_headers& headers, const std::vector<std::string>& names) {

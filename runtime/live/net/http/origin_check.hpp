@@ -34,7 +34,7 @@ origin_decision check_origin(const http_request& request, const node_context* no
 /// Adds the `cors` headers, and forbids caching. A browser's EventSource never reconnects after an
 /// error status, so a watch gets a stream with one `stale` event in place of a response with status
 /// 503.
-http_response for_browser(http_response response, const http_headers& cors, bool is_watch);
+void adapt_to_browser(http_response& response, const http_headers& cors, bool is_watch);
 
 /// Checks the Host header of a cleartext request.
 /// An attacker can point their own name at this server (DNS rebinding). Host must therefore be an

@@ -26,6 +26,7 @@
 
 #include <atomic>
 #include <deque>
+#include <functional>
 #include <map>
 
 #include "messages/entity.capnp.h"
@@ -203,17 +204,16 @@ request_source source_of(const call_target& target, capnp::MessageBuilder& body,
           .is_from_program = access.is_replay() && access.caller().is_anonymous()};
 }
 
-/// Returns the response for a request whose outcome never arrives.
-const http_response& fallback_response(const submit_options& options) {
-  // The responses are never destroyed, because a socket thread may use them while the process
-  // exits.
-  static const auto& for_reads = *new auto(
-      rejected_response(message::Reason::TIMED_OUT,
-                        "the node stopped or did not respond in time; retry the request"));
-  static const auto& for_writes =
-      *new auto(unknown_response("the node stopped or did not respond in time; the request may or "
-                                 "may not have been executed"));
-  return options.read_only ? for_reads : for_writes;
+/// Returns the function that builds the response for a request whose outcome never arrives.
+std::function<http_response()> fallback_of(const submit_options& options) {
+  return [is_read_only = options.read_only] {
+    if (is_read_only)
+      return rejected_response(message::Reason::TIMED_OUT,
+                               "the node stopped or did not respond in time; retry the request");
+    return unknown_response(
+        "the node stopped or did not respond in time; the request may or may not have been "
+        "executed");
+  };
 }
 
 /// Returns the action that the audit log records for a call, or an empty string.
@@ -289,7 +289,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
 
     // The client gets a response even if the gateway never reports an outcome.
     const auto timeout = detail::timeout_or(options.timeout, node_->timing.request_timeout);
-    reply.set_fallback(timeout + event_loop_grace, fallback_response(options));
+    reply.set_fallback(timeout + event_loop_grace, fallback_of(options));
 
     // Queue the request for the gateway, and keep what is needed to respond to it.
     const auto flow = source_of(target, *parsed->body, access, caller);
@@ -514,7 +514,7 @@ void call_batcher::execute(const std::string& service_name, const call_target& t
   if (const auto bytes = body.bytes.size(); bytes > small_message_bytes_max) {
     // The fallback covers the wait for the worker. For a write, it reports an unknown outcome and
     // no rejection, because the worker may submit the request just as this time ends.
-    reply.set_fallback(node_->timing.request_timeout, fallback_response(options));
+    reply.set_fallback(node_->timing.request_timeout, fallback_of(options));
     return reply.convert_on_worker(
         bytes, [alone = std::make_shared<batch>(node_, service_name), target,
                 body = std::move(body), options, access, reply, caller, actor_node] {

@@ -152,9 +152,14 @@ void http_reply::send(http_response response) const {
 }
 
 void http_reply::set_fallback(std::chrono::milliseconds timeout, http_response fallback) const {
+  set_fallback(timeout, [held = std::move(fallback)]() mutable { return std::move(held); });
+}
+
+void http_reply::set_fallback(std::chrono::milliseconds timeout,
+                              std::function<http_response()> make_fallback) const {
   // The phase stays the same, but the wake-up makes the driver start the timer.
   state_->advance(state::phase::waiting, state::phase::waiting, [&] {
-    state_->exchange->response = std::move(fallback);
+    state_->exchange->make_fallback = std::move(make_fallback);
     state_->exchange->fallback_timeout = timeout;
   });
 }
@@ -178,6 +183,7 @@ bool http_reply::start_stream(http_response head, stream_callback on_state) cons
   return state_->advance(state::phase::waiting, state::phase::streaming, [&] {
     state_->exchange->chunks = std::exchange(head.body, {});
     state_->exchange->response = std::move(head);
+    state_->exchange->make_fallback = nullptr;
     state_->exchange->on_stream_state = std::move(on_state);
   });
 }
@@ -288,7 +294,7 @@ void exchange_driver::cut_short(http_response rejection) {
   // Respond in place of the handler: with its fallback, or else with the rejection.
   std::unique_lock lock{exchange_->mutex};
   if (exchange_->state == phase::waiting) {
-    if (!exchange_->response) exchange_->response = std::move(rejection);
+    if (!exchange_->make_fallback) exchange_->response = std::move(rejection);
     exchange_->state = phase::responded;
   }
   lock.unlock();
@@ -332,8 +338,11 @@ void exchange_driver::await_response(time_point now, bool has_input_ended) {
 
   // The handler can no longer change the response. Send it, or start the stream if there is room.
   auto& response = exchange_->response;
+  if (!response)
+    response =
+        exchange_->make_fallback ? exchange_->make_fallback() : http_error(500, "internal error");
   if (state == phase::responded)
-    transport_.send_response(response ? std::move(*response) : http_error(500, "internal error"));
+    transport_.send_response(std::move(*response));
   else if (auto refusal = transport_.admit_long_lived())
     transport_.send_response(std::move(*refusal));
   else if (transport_.start_stream(std::move(*response)))

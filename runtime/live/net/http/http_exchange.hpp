@@ -72,8 +72,8 @@ class http_mailbox {
 /// http_reply, from any thread. The exchange_driver reads the exchange on the socket thread.
 struct http_exchange {
   enum class phase {
-    waiting,    ///< The handler has not responded. `response` holds the fallback, if any.
-    responded,  ///< `response` is the complete response, or empty if the handler has dropped it.
+    waiting,    ///< The handler has not responded.
+    responded,  ///< `response` is the complete response, or empty if the fallback applies.
     streaming,  ///< `response` is the start of the response, and the handler adds to `chunks`.
     finished,   ///< The handler has finished the stream.
     aborted,    ///< The handler has dropped the unfinished stream.
@@ -83,6 +83,7 @@ struct http_exchange {
   std::mutex mutex;  ///< Guards all members except `on_change` and `on_disconnect`.
   phase state = phase::waiting;
   std::optional<http_response> response;
+  std::function<http_response()> make_fallback;  ///< Null unless the handler has set one.
   std::optional<std::chrono::milliseconds> fallback_timeout;  ///< Until the driver takes it.
   bool is_abandoned = false;
   bool is_long_poll = false;

@@ -70,6 +70,10 @@ class http_reply {
   /// Sets the response that is sent if no response starts within `timeout`, or if the last copy of
   /// this reply is destroyed. The latest fallback applies. The default is status 500.
   void set_fallback(std::chrono::milliseconds timeout, http_response fallback) const;
+  /// Like the above, but builds the response only if it is needed. `make_fallback` runs at most
+  /// once, on the socket thread, and must not own a copy of this reply.
+  void set_fallback(std::chrono::milliseconds timeout,
+                    std::function<http_response()> make_fallback) const;
   /// Like set_fallback(), for a request that only waits for an event, perhaps for minutes (long
   /// polling). Such a request counts as a stream, so that other requests find room. Without room
   /// for a stream, `fallback` is sent at once.

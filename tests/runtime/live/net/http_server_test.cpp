@@ -110,6 +110,22 @@ TEST_F(HttpServer, RepliesWhenAHandlerThrowsDropsOrDelaysTheReply) {
   EXPECT_EQ(status("/late"), 504);
 }
 
+TEST_F(HttpServer, BuildsAFallbackOnlyToSendIt) {
+  std::atomic<int> built{0};
+  server->serve([&](const http_request& request, const http_reply& reply) {
+    reply.set_fallback(long_timeout, [&] {
+      ++built;
+      return http_response{504, "gone"};
+    });
+    if (request.path != "/drops") reply.send({200, "here"});
+  });
+  EXPECT_EQ(status("/"), 200);
+  EXPECT_EQ(built, 0);
+  EXPECT_EQ(status("/drops"), 504);
+  EXPECT_EQ(built, 1);
+  server.reset();
+}
+
 // Neither slow clients nor pending requests may delay the response to a health check.
 TEST_F(HttpServer, RepliesDespiteSlowClientsAndPendingRequests) {
   serve();

@@ -25,9 +25,9 @@
 #include <capnp/dynamic.h>
 
 #include <atomic>
-#include <deque>
 #include <functional>
 #include <map>
+#include <vector>
 
 #include "messages/entity.capnp.h"
 #include "messages/http.capnp.h"
@@ -92,7 +92,8 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
   }
 
   capnp::FlatArrayMessageReader reader{as_words(outcome.reply)};
-  if (reader.getRoot<capnp::AnyPointer>().isNull())  // Only the read of an entity has no reply.
+  const auto root = reader.getRoot<capnp::AnyPointer>();
+  if (root.isNull())  // Only the read of an entity has no reply.
     return {404, make_json<message::MissingEntity>([](auto out) {
               out.setError("the entity does not exist");
             }),
@@ -100,7 +101,7 @@ http_response response_of(const call_outcome& outcome, capnp::StructSchema reply
 
   // JSON can be many times larger than the stored reply, so the encoder stops at the limit.
   const auto encode = is_capnp ? to_bounded_capnp : to_bounded_json;
-  auto body = encode(reader.getRoot<capnp::DynamicStruct>(reply), bytes_max);
+  auto body = encode(root.getAs<capnp::AnyStruct>().as<capnp::DynamicStruct>(reply), bytes_max);
   if (!body)
     return unconverted_response(is_read_only, "the reply would exceed its limit of " +
                                                   mebibytes_text(bytes_max) +
@@ -295,9 +296,10 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     const auto flow = source_of(target, *parsed->body, access, caller);
     requests_.push_back({parsed->type, std::move(parsed->body), nullptr, options, counted_as, flow,
                          false, actor_node});
-    calls_.push_back({reply, parsed->reply, options.read_only, body.accepts_capnp});
-    calls_.back().reservation = std::move(growth);
-    if (access.rights()->role < user_role::write) calls_.back().reader = access;
+    auto& added = *calls_.emplace_back(
+        std::make_shared<call>(reply, parsed->reply, options.read_only, body.accepts_capnp));
+    added.reservation = std::move(growth);
+    if (options.read_only && access.rights()->role < user_role::write) added.reader = access;
 
     // A *long poll* is a request that the HTTP server counts apart, so that it does not take the
     // place of ordinary requests. Two kinds of calls can become one:
@@ -308,11 +310,11 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     const bool has_late_reply =
         entity != nullptr && entity->handler != nullptr && entity->handler->has_responder;
     if (timeout > node_->timing.request_timeout && !has_late_reply) {
-      calls_.back().further_wait = timeout - node_->timing.request_timeout + event_loop_grace;
+      added.further_wait = timeout - node_->timing.request_timeout + event_loop_grace;
       has_long_calls_ = true;
     }
     if (has_late_reply)
-      calls_.back().open = std::make_shared<open_call>(
+      added.open = std::make_shared<open_call>(
           open_call{{*node_, service_, requests_.back(), entity->resumed, entity->cancels},
                     *entity,
                     node_->ports.clock->now()});
@@ -336,13 +338,13 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
       for (const auto& each : requests_)
         count_request(*node_, service_, each.counted_as, request_result::unavailable);
       for (const auto& each : calls_)
-        each.reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
+        each->reply.send(http_failure(503, "rejected", "stopping", "the node is not serving"));
       return;
     }
 
     // Each callback keeps the batch alive until its outcome has arrived. The timer does not.
     for (std::size_t i = 0; i < requests_.size(); ++i)
-      requests_[i].callback = [self = shared_from_this(), i](call_outcome outcome) {
+      requests_[i].callback = [self = shared_from_this(), i](call_outcome&& outcome) {
         self->on_outcome(i, std::move(outcome));
       };
     if (has_long_calls_)
@@ -360,8 +362,15 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     entity_target target;
     time_point started_at;
   };
-  /// What the batch keeps of a request in order to respond to it.
+  /// What the batch keeps of a request in order to respond to it. Is too large to be moved from
+  /// one queue to the next, and so travels by pointer.
   struct call {
+    call(http_reply to_client, capnp::StructSchema reply_schema, bool only_reads, bool wants_capnp)
+        : reply(std::move(to_client)),
+          schema(reply_schema),
+          is_read_only(only_reads),
+          accepts_capnp(wants_capnp) {}
+
     http_reply reply;
     capnp::StructSchema schema;
     bool is_read_only;
@@ -371,7 +380,7 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     /// The memory for a large request as a message, and later for converting a large reply.
     std::shared_ptr<memory_claim> reservation = {};
     std::shared_ptr<open_call> open = {};  ///< Null unless the reply may come late.
-    /// How much longer than usual the client waits for the outcome. 0 once there is an outcome.
+    /// How much longer than usual the client waits for the outcome.
     std::chrono::milliseconds further_wait{0};
 
     void respond(std::size_t bytes_max) const {
@@ -391,28 +400,30 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
     const std::string text =
         "the node stopped, did not respond in time, or has no room for another long wait";
     for (const auto& each : calls_)
-      if (each.further_wait.count() > 0)
-        each.reply.start_long_poll(each.further_wait,
-                                   each.is_read_only
-                                       ? rejected_response(message::Reason::TIMED_OUT, text)
-                                       : unknown_response(text));
+      if (each && each->further_wait.count() > 0)
+        each->reply.start_long_poll(each->further_wait,
+                                    each->is_read_only
+                                        ? rejected_response(message::Reason::TIMED_OUT, text)
+                                        : unknown_response(text));
   }
 
   /// Takes the gateway's outcome for the request at `index`.
-  void on_outcome(std::size_t index, call_outcome outcome) {
-    calls_[index].further_wait = {};
+  void on_outcome(std::size_t index, call_outcome&& outcome) {
     auto done = std::move(calls_[index]);
-    done.reservation.reset();
+    done->reservation.reset();
 
     // A handler with a responder wraps its reply, which may say that the real reply comes later.
     const bool is_executed = outcome.kind == outcome_kind::done;
-    done.outcome = done.open ? done.open->late.unwrap(std::move(outcome)) : std::move(outcome);
-    if (done.outcome.kind == outcome_kind::accepted) return wait_for_reply(done);
+    if (done->open)
+      done->outcome = done->open->late.unwrap(std::move(outcome));
+    else
+      done->outcome = std::move(outcome);
+    if (done->outcome.kind == outcome_kind::accepted) return wait_for_reply(*done);
 
     // The client has asked for an open request by its id, and the entity does not know that id.
-    const bool is_resumed = done.open && !done.open->target.resumed.empty();
-    if (is_executed && is_resumed && done.outcome.kind == outcome_kind::unknown)
-      return done.reply.send(http_error(404, done.outcome.text));
+    const bool is_resumed = done->open && !done->open->target.resumed.empty();
+    if (is_executed && is_resumed && done->outcome.kind == outcome_kind::unknown)
+      return done->reply.send(http_error(404, done->outcome.text));
     complete(std::move(done));
   }
 
@@ -432,8 +443,8 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
 
     // The watch hub reports the end, but only the gateway may access the batch.
     const auto on_end = [self = shared_from_this(), waiting](call_outcome last) {
-      auto done = waiting;
-      done.outcome = std::move(last);
+      const auto done = std::make_shared<call>(waiting);
+      done->outcome = std::move(last);
       understudy::post(self->gateway_, task{[self, done] { self->complete(done); }});
     };
     understudy::post(node_->registry->find(watch_hub_key()),
@@ -442,18 +453,17 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   }
 
   /// Passes a call with its final outcome to the thread that encodes the response.
-  void complete(call done) {
+  void complete(std::shared_ptr<call> done) {
     // A large reply goes to the worker on its own, and holds its memory until it is converted.
-    if (const auto bytes = done.outcome.reply.size(); bytes > small_message_bytes_max) {
-      done.reservation = std::make_shared<memory_claim>(node_.get(), memory_use::json_replies);
-      if (bytes > done.reservation->limit())
-        return done.reply.send(unconverted_response(
-            done.is_read_only,
+    if (const auto bytes = done->outcome.reply.size(); bytes > small_message_bytes_max) {
+      done->reservation = std::make_shared<memory_claim>(node_.get(), memory_use::json_replies);
+      if (bytes > done->reservation->limit())
+        return done->reply.send(unconverted_response(
+            done->is_read_only,
             "the HTTP replies at this node would exceed their limit, which follows memory_max"));
-      done.reservation->set(bytes);
-      return http_reply{done.reply}.convert_on_worker(
-          bytes,
-          [large = std::move(done), node = node_] { large.respond(http_reply_bytes_max(*node)); });
+      done->reservation->set(bytes);
+      return done->reply.convert_on_worker(
+          bytes, [done, node = node_] { done->respond(http_reply_bytes_max(*node)); });
     }
 
     // Small replies return to the socket thread together. The first one posts a task, which the
@@ -465,10 +475,10 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
 
   void send_completed() {
     // All calls of a batch came from one socket thread, so any of their replies leads there.
-    const auto any_reply = completed_.front().reply;
+    const auto any_reply = completed_.front()->reply;
     any_reply.run_on_socket_thread(
         [completed = std::exchange(completed_, {}), bytes_max = http_reply_bytes_max(*node_)] {
-          for (const auto& each : completed) each.reply.run([&] { each.respond(bytes_max); });
+          for (const auto& each : completed) each->reply.run([&] { each->respond(bytes_max); });
         });
   }
 
@@ -477,8 +487,10 @@ class call_batcher::batch : public std::enable_shared_from_this<batch> {
   caf::actor gateway_;
   std::vector<execute_request> requests_;
   bool has_long_calls_ = false;  ///< True if some call has a `further_wait`.
-  std::deque<call> calls_;       ///< One element per request, in the same order.
-  std::deque<call> completed_;   ///< The calls whose outcome waits for send_completed().
+  /// One element per request, in the same order. Null once the request has an outcome.
+  std::vector<std::shared_ptr<call>> calls_;
+  /// The calls whose outcome waits for send_completed().
+  std::vector<std::shared_ptr<call>> completed_;
 };
 
 std::weak_ptr<call_batcher::batch>& call_batcher::open_batch(

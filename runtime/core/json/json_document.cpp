@@ -120,8 +120,14 @@ class json_document::builder {
   }
 
   result<json_document> parse() {
+    // By default, the parser allocates stacks for 1,024 levels. It counts some levels that we do
+    // not, such as the document, the brackets and the innermost value.
+    constexpr std::size_t further_levels = 4;
+    auto error = parser_.allocate(input_.size(), depth_max_ + further_levels);
+
     // This first stage finds invalid UTF-8 and unfinished strings, but not their position.
-    if (const auto error = parser_.iterate(input_).get(document_))
+    if (error == simdjson::SUCCESS) error = parser_.iterate(input_).get(document_);
+    if (error != simdjson::SUCCESS)
       return failure{errc::invalid_input, std::string{"invalid JSON: "} + describe(error)};
     if (!add_root()) return failure{errc::invalid_input, std::move(error_)};
     json_document parsed;

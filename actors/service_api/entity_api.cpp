@@ -337,14 +337,12 @@ result<entity_target> resolve_entity(const service& owner, const std::string& na
   // last segment is a public request. Otherwise, all of `rest` is the key of a state.
   entity_target target{&*entity, std::string{rest}};
   const auto slash = last_separator(rest, request);
-  const bool ends_with_request =
-      slash != std::string_view::npos && entity->find_public(rest.substr(slash + 1)) != nullptr;
-  if (!request.has_method("GET") || ends_with_request) {
+  if (slash != std::string_view::npos) target.handler = entity->find_public(rest.substr(slash + 1));
+  if (!request.has_method("GET") || target.handler != nullptr) {
     if (slash == std::string_view::npos)
       return failure{errc::not_found,
                      "the path of a call is /api/v1/services/SERVICE/ENTITY/KEY/REQUEST"};
-    target.key = rest.substr(0, slash);
-    target.handler = entity->find_public(rest.substr(slash + 1));
+    target.key.resize(slash);
     if (target.handler == nullptr)
       return failure{errc::not_found, name + " has no public request " +
                                           std::string{rest.substr(slash + 1)} +

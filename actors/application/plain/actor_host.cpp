@@ -315,10 +315,8 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
   // request that has crashed nodes is still rejected.
   const bool stays_open = handler->has_responder || handler->is_coroutine;
   const auto body = request->start(stays_open ? track_open(request) : nullptr);
-  // A body that is no struct counts as empty here, and is rejected when the handler reads it.
-  const auto fields =
-      body.first.isStruct() ? body.first.getAs<capnp::AnyStruct>() : capnp::AnyStruct::Reader{};
-  auto work = running_work::of_content(handler->label, request->sender(), fields);
+  const request_content content{body.first};
+  auto work = running_work::of_content(handler->label, request->sender(), content);
   if (request->origin()) work.subject.item = request->origin()->work;
   if (const auto parked = check_parked(node(), work))
     return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text()});
@@ -331,7 +329,7 @@ void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
     run.actor = object_.get();
     if (handler->has_responder)
       run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
-    check_request(handler->request, fields, handler->is_public);
+    check_request(handler->request, body.first, handler->is_public);
     if (handler->allow && !request->is_from_program())
       require_access(*handler, run, request->origin() ? request->origin()->caller : principal{});
     handler->run(run);

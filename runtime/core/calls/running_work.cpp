@@ -58,19 +58,21 @@ class content_hasher {
   unsigned object_count_ = 0;
 };
 
-/// Returns the hash of the part of `body` that can be read. Is never 0, which means "no key".
-template <class Reader>
-std::uint64_t hash_content(Reader body) {
+}  // namespace
+
+/// Covers the part of the body that can be read. 0 would mean "no key".
+std::uint64_t request_content::hash() const {
+  if (const auto known = hash_.load(std::memory_order_relaxed); known != 0) return known;
   content_hasher hasher;
   try {
-    hasher.add(body);
+    hasher.add(body_);
   } catch (const kj::Exception&) {
     // The handler reports a malformed part if it reads that part.
   }
-  return std::max<std::uint64_t>(hasher.hash(), 1);
+  const auto computed = std::max<std::uint64_t>(hasher.hash(), 1);
+  hash_.store(computed, std::memory_order_relaxed);
+  return computed;
 }
-
-}  // namespace
 
 std::string client_address_of(std::string_view peer) {
   if (!peer.starts_with('[')) return std::string{peer.substr(0, peer.find(':'))};
@@ -114,20 +116,21 @@ std::string work_subject::shown_key() const {
 
 running_work running_work::of_request(const char* handler, std::string_view key, sender_id sender,
                                       capnp::AnyPointer::Reader body) {
-  const auto hash = key.empty() ? hash_content(body) : key_hash(key);
+  const auto hash = key.empty() ? request_content{body}.hash() : key_hash(key);
   running_work work{handler, {.key = hash, .sender = sender}};
   work.subject.show_key(key);
   return work;
 }
 
-running_work running_work::of_content(const char* handler, sender_id sender,
-                                      capnp::AnyStruct::Reader body) {
-  return {handler, {.key = hash_content(body), .sender = sender}};
-}
-
 running_work running_work::of_item(const char* handler, std::string_view key, work_id item) {
   running_work work{handler, {.key = key_hash(key), .item = item}};
   work.subject.show_key(key);
+  return work;
+}
+
+running_work running_work::with_key() const {
+  running_work work{handler, subject, is_subroutine};
+  if (content != nullptr) work.subject.key = content->hash();
   return work;
 }
 

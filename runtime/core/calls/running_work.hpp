@@ -5,6 +5,7 @@
 #include <capnp/any.h>
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -47,19 +48,40 @@ struct work_subject {
   std::array<char, 64> key_start = {};
 };
 
-/// One run of a handler. A copy can follow the work into a callback or onto another thread.
+/// The body of a request without a key, whose hash stands for the key. Few requests ever need that
+/// hash, so it is computed at its first use, which may be on another thread or after a crash.
+class request_content {
+ public:
+  /// The message of `body` must outlive this object, and must not change meanwhile.
+  explicit request_content(capnp::AnyPointer::Reader body) : body_(body) {}
+
+  /// Never returns 0. Takes no memory if the body is well-formed.
+  std::uint64_t hash() const;
+
+ private:
+  capnp::AnyPointer::Reader body_;
+  mutable std::atomic<std::uint64_t> hash_{0};
+};
+
+/// One run of a handler. Its with_key() can follow the work into a callback or onto another thread.
 struct running_work {
   /// Returns the work of a request. If `key` is empty, the content of `body` stands for the key.
   /// Otherwise one bad request without a key would count against all requests of its type.
   static running_work of_request(const char* handler, std::string_view key, sender_id sender,
                                  capnp::AnyPointer::Reader body = {});
-  /// Like of_request() without a key, for a body that the caller has opened already.
+  /// Like of_request() without a key, but hashes nothing yet. `content` must outlive the result.
   static running_work of_content(const char* handler, sender_id sender,
-                                 capnp::AnyStruct::Reader body);
+                                 const request_content& content) {
+    return {.handler = handler, .subject = {.sender = sender}, .content = &content};
+  }
+  static running_work of_content(const char*, sender_id, request_content&&) = delete;
   /// Returns the work of a message, timer or effect of the entity `key`.
   static running_work of_item(const char* handler, std::string_view key, work_id item);
   /// Returns the work of code that has no key, and so is parked as a whole.
   static running_work without_key(const char* handler) { return {handler}; }
+
+  /// Returns a copy whose subject has its key, and which no longer refers to `content`.
+  running_work with_key() const;
 
   /// The label, such as "Bid to auction of house", which must never be freed. Null for no handler.
   const char* handler = nullptr;
@@ -67,6 +89,8 @@ struct running_work {
   /// True for code that runs on behalf of the enclosing handler, as a merge function does for a
   /// read. Its time counts toward that handler's, so that an endless loop of reads is still a hang.
   bool is_subroutine = false;
+  /// If set, `subject` still lacks its key. Only the scope of the running handler holds such work.
+  const request_content* content = nullptr;
 };
 
 /// Stands for all that ordinary CAF actors do outside the requests of the cluster. CAF does not

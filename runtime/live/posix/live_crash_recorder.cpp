@@ -260,7 +260,7 @@ void live_crash_recorder::record(const running_work& work, crash_cause cause) {
   if (!phase_.compare_exchange_strong(expected, phase::recording)) return;
   entry_.wall_ms =
       std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds{1};
-  entry_.set_work(work.handler, work.subject);
+  entry_.set_work(work.handler, work.with_key().subject);
   entry_.cause = cause;
   phase_ = phase::recorded;  // The announcement does not wait for the disk.
 

@@ -1,6 +1,6 @@
-// The event loop publishes its running handler in set_current_handler(). It must never wait for the
+// The event loop publishes its running handler in set_current_handler(). It must not wait for the
 // watchdog, so the two share the data through a seqlock: the reader repeats if a write has
-// overlapped.
+// overlapped. The exception is a slow handler whose request the watchdog is just hashing.
 //
 // The watchdog thread calls check() periodically, which looks for four things:
 // 1. A *pause*: the watchdog itself has not run for a long time, so the whole process was stopped.
@@ -20,6 +20,7 @@
 #include <cstring>
 #include <ctime>
 #include <string>
+#include <thread>
 #include <utility>
 
 namespace understudy {
@@ -68,6 +69,13 @@ milliseconds to_ms(duration d) {
 }  // namespace
 
 void stall_detector::set_current_handler(const running_work* work) {
+  // The previous handler's request may soon be freed. As in Dekker's algorithm, the watchdog either
+  // finds no request, or is seen to be reading it.
+  if (content_.load(std::memory_order_relaxed) != nullptr) {
+    content_ = nullptr;
+    while (is_reading_content_) std::this_thread::yield();
+  }
+
   // This is the writer of a seqlock. The odd number tells sample_handler() to try again.
   const auto sequence = sequence_.load(std::memory_order_relaxed);
   sequence_.store(sequence + 1, std::memory_order_relaxed);
@@ -88,11 +96,15 @@ void stall_detector::set_current_handler(const running_work* work) {
       std::memcpy(&word, bytes + i * sizeof word, sizeof word);
       subject_[i].store(word, std::memory_order_relaxed);
     }
-    if (const auto self = ::pthread_self(); self != loop_thread_.load(std::memory_order_relaxed)) {
-      loop_thread_.store(self, std::memory_order_relaxed);
+    content_.store(work->content, std::memory_order_release);
+
+    // Each thread has a flag of its own.
+    const auto* disk_flag = &disk_wait_scope::flag_of_this_thread();
+    if (disk_flag != is_loop_reading_disk_.load(std::memory_order_relaxed)) {
+      loop_thread_.store(::pthread_self(), std::memory_order_relaxed);
       loop_thread_id_.store(::gettid(), std::memory_order_relaxed);
+      is_loop_reading_disk_.store(disk_flag, std::memory_order_release);
     }
-    is_loop_reading_disk_.store(&disk_wait_scope::flag_of_this_thread(), std::memory_order_release);
   }
 
   sequence_.store(sequence + 2, std::memory_order_release);
@@ -163,6 +175,15 @@ stall_detector::handler_sample stall_detector::sample_handler(time_point now) co
   }
 }
 
+/// Returns the hash of the running_work::content of `invocation`, or 0 if none is published now.
+std::uint64_t stall_detector::hash_content_of(std::uint64_t invocation) {
+  is_reading_content_ = true;
+  const auto* content = content_.load();
+  const auto hash = content != nullptr && invocation_ == invocation ? content->hash() : 0;
+  is_reading_content_ = false;
+  return hash;
+}
+
 void stall_detector::check_slow_handler(const node_context& node, time_point now) {
   const auto current = sample_handler(now);
 
@@ -171,6 +192,9 @@ void stall_detector::check_slow_handler(const node_context& node, time_point now
     // A subroutine takes the blame only if one run of it has lasted from check to check.
     if (!current.work.is_subroutine || current.sequence == sample_.sequence)
       sample_.work = current.work;
+    if (sample_.content_hash == 0) sample_.content_hash = hash_content_of(current.invocation);
+    if (!sample_.work.subject.has_key() && !sample_.work.is_subroutine)
+      sample_.work.subject.key = sample_.content_hash;
     sample_.sequence = current.sequence;
 
     // A read from a cache waits for no disk, so only the time without CPU use is excused.

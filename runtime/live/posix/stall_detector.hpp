@@ -76,6 +76,7 @@ class stall_detector {
     std::uint64_t sequence = 0;
     std::uint64_t invocation = 0;
     running_work work;
+    std::uint64_t content_hash = 0;  ///< Is computed only if the handler is seen a second time.
     time_point first_seen;  ///< When the watchdog thread first observed this handler invocation.
     time_point last_seen;   ///< When the watchdog thread last observed this handler invocation.
     duration disk_wait{};   ///< The part of length() in which the handler waited for the disk.
@@ -85,6 +86,7 @@ class stall_detector {
   };
 
   handler_sample sample_handler(time_point now) const;
+  std::uint64_t hash_content_of(std::uint64_t invocation);
   void check_process_pause(const node_context& node, time_point now);
   void check_slow_handler(const node_context& node, time_point now);
   void check_memory(const node_context& node);
@@ -102,6 +104,8 @@ class stall_detector {
   std::atomic<const char*> current_handler_{nullptr};
   /// A copy of the work_subject, which the handler may free while the watchdog reads.
   std::array<std::atomic<std::uint64_t>, sizeof(work_subject) / sizeof(std::uint64_t)> subject_{};
+  std::atomic<const request_content*> content_{nullptr};
+  std::atomic<bool> is_reading_content_{false};  ///< True while the watchdog may use `content_`.
   // The event loop's thread and its variables, which are valid while a handler runs.
   std::atomic<pthread_t> loop_thread_{};
   std::atomic<pid_t> loop_thread_id_{};

@@ -15,7 +15,7 @@ std::optional<parked_work> check_pauses(const node_context& node, const running_
                                         queue_position position) {
   const auto now = node.ports.clock->now();
   const auto pauses = node.crashes->pauses();
-  const auto found = find_pause(*pauses, work, now, retry_turn_of(node), position);
+  const auto found = find_pause(*pauses, work.with_key(), now, retry_turn_of(node), position);
   if (!found) return std::nullopt;
   // The text omits the key of the crash, which may belong to another user.
   const auto& crash = found->cause->crash;
@@ -116,7 +116,8 @@ std::optional<parked_work> check_blocked_peers(const node_context& node, const r
                        .subject = each.subject,
                        .at = now,
                        .release = release});
-  if (!find_pause(derive_pauses(crashes, release), work, now, retry_turn{})) return std::nullopt;
+  if (!find_pause(derive_pauses(crashes, release), work.with_key(), now, retry_turn{}))
+    return std::nullopt;
   return parked_work{
       message::Reason::OVERLOADED,
       fmt::format("the handler {} is blocking node {}, and might block node {} too",

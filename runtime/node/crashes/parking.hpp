@@ -56,7 +56,7 @@ std::optional<duration> time_until_next_retry(const node_context& node);
 /// Is thrown in place of running parked code. Rejects the current request, if there is one.
 struct parked_error : inner_rejection {
   parked_error(const parked_work& parked, const running_work& refused)
-      : inner_rejection{{parked.reason, parked.text()}}, work(refused) {}
+      : inner_rejection{{parked.reason, parked.text()}}, work(refused.with_key()) {}
   running_work work;
 };
 
@@ -82,27 +82,33 @@ class unparked_scope {
 class key_function_scope {
  public:
   key_function_scope(const node_context& node, const service::request_type& type,
-                     capnp::AnyPointer::Reader request, sender_id sender) {
+                     capnp::AnyPointer::Reader request, sender_id sender)
+      : content_(request) {
     if (type.keys_label != nullptr && (type.keys_of || type.class_of))
-      scope_.emplace(node, running_work::of_request(type.keys_label, {}, sender, request));
+      scope_.emplace(node, running_work::of_content(type.keys_label, sender, content_));
   }
 
  private:
+  const request_content content_;
   std::optional<unparked_scope> scope_;
 };
 
-/// Returns a function that runs `callback` on the event loop of `node` as a part of the current
-/// work, if there is any. A crash thus counts against a request even after its handler has
-/// returned. The function throws parked_error if that work has been parked meanwhile.
+/// Runs `code()` on the event loop of `node` as a part of `work`, an earlier result of
+/// current_work(). A crash thus counts against a request even after its handler has returned.
+/// Throws parked_error if that work has been parked meanwhile.
+template <class Code>
+void continue_work(const node_context& node, const running_work& work, Code&& code) {
+  if (work.handler == nullptr) return code();
+  if (const auto parked = check_paused(node, work)) throw parked_error{*parked, work};
+  const handler_scope scope{node.ports, work};
+  code();
+}
+
+/// Returns a function that runs `callback` by continue_work(), as a part of the current work.
 template <class Callback>
 auto continue_current_work(const node_context& node, Callback callback) {
   return [&node, work = current_work(), callback = std::move(callback)](auto&&... results) mutable {
-    std::optional<handler_scope> scope;
-    if (work.handler != nullptr) {
-      if (const auto parked = check_paused(node, work)) throw parked_error{*parked, work};
-      scope.emplace(node.ports, work);
-    }
-    callback(std::forward<decltype(results)>(results)...);
+    continue_work(node, work, [&] { callback(std::forward<decltype(results)>(results)...); });
   };
 }
 

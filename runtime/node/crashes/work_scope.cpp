@@ -35,12 +35,12 @@ const thread_work* work_of_this_thread() {
 
 running_work current_work() {
   const auto* current = work_of_this_thread();
-  return current != nullptr ? current->work : running_work{};
+  return current != nullptr ? current->work.with_key() : running_work{};
 }
 
 work_scope::work_scope(crash_recorder& recorder, const running_work& work)
     : own_{work, recorder}, outer_(std::exchange(innermost_work, &own_)) {
-  recorder.watch_this_thread();
+  if (outer_ == nullptr || &outer_->recorder != &recorder) recorder.watch_this_thread();
 }
 
 work_scope::~work_scope() {

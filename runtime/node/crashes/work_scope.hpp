@@ -17,7 +17,8 @@ struct thread_work {
 
 /// Returns what the calling thread is doing, or null. Async-signal-safe.
 const thread_work* work_of_this_thread();
-/// Returns a copy of the calling thread's work, whose `handler` is null if there is none.
+/// Returns a copy of the calling thread's work, which may outlive its handler. Its `handler` is
+/// null if there is no work.
 running_work current_work();
 
 /// Blames a crash of the calling thread on `work`. Both arguments must outlive the scope.

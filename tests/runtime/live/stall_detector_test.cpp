@@ -4,6 +4,7 @@
 #include "runtime/live/posix/stall_detector.hpp"
 #include "tests/actors/heartbeat/monitored_node.hpp"
 
+#include <capnp/message.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -68,6 +69,21 @@ TEST_F(StallDetector, ReportsTheSlowHandler) {
   ASSERT_EQ(log->lines.size(), 2u);
   EXPECT_THAT(log->lines[0], HasSubstr("a has been busy with Add of kv for 1"));
   EXPECT_THAT(log->lines[1], HasSubstr("slow_handler handler=\"Add of kv\" took_ms=1"));
+}
+
+TEST_F(StallDetector, NamesTheContentOfASlowRequestWithoutAKey) {
+  capnp::MallocMessageBuilder message;
+  message.getRoot<capnp::AnyPointer>().setAs<capnp::Text>("poison");
+  const auto body = message.getRoot<capnp::AnyPointer>().asReader();
+  const request_content content{body};
+  const auto work = running_work::of_content("Add of kv", sender_id::program, content);
+  detector.set_current_handler(&work);
+  check_repeatedly_for(1s);
+
+  const auto blocking = detector.find_blocking_handler(*node);
+  detector.set_current_handler(nullptr);
+  ASSERT_TRUE(blocking);
+  EXPECT_EQ(blocking->subject.key, running_work::of_request("", {}, {}, body).subject.key);
 }
 
 TEST_F(StallDetector, AbortsAHandlerJustBeforeItHasUsedUpTheMemory) {

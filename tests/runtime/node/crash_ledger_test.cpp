@@ -194,9 +194,9 @@ TEST_F(CrashRules, ParkAKeyForAllHandlersOfItsClassAndNothingElseThatHasNotCrash
 }
 
 TEST_F(CrashRules, ParkTheContentOfARequestOnlyForItsHandler) {
-  add(record_of(running_work::of_content("Reset to display", {}, {})));
+  add(record_of(running_work::of_request("Reset to display", {}, {})));
   const auto is_parked = [this](const char* label) {
-    return find_pause(*ledger.pauses(), running_work::of_content(label, {}, {}), now, {})
+    return find_pause(*ledger.pauses(), running_work::of_request(label, {}, {}), now, {})
         .has_value();
   };
   EXPECT_TRUE(is_parked("Reset to display"));

@@ -39,14 +39,14 @@ class loop_actor : public caf::event_based_actor {
 
   /// Long enough that a poll costs less than 1 % of it, and shorter than a round trip on a LAN.
   static constexpr std::chrono::microseconds slice_length{100};
+  /// Returns true if a slice is running on this thread, and no other actor waits for its turn.
+  static bool has_slice_to_itself();
 
  protected:
   /// Lets the actor share a short time slice with the other such actors, in which they answer each
   /// other without a poll of the sockets in between. A poll costs more than a small handler. After
   /// the slice, the loop polls, and runs all other work. Call in the constructor.
   void run_in_slices() { runs_in_slices_ = loop_ != nullptr; }
-  /// Returns true if a slice is running on this thread, and no other actor waits for its turn.
-  static bool has_slice_to_itself();
 
  private:
   actor_loop* loop_;

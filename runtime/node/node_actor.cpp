@@ -68,6 +68,32 @@ void node_actor::fail(std::string reason) {
   quit(caf::make_error(caf::sec::runtime_error, std::move(reason)));
 }
 
+void node_actor::quit(caf::error reason) {
+  if (guest_phase_ == guest_phase::none) return loop_actor::quit(std::move(reason));
+  if (!will_end()) end_in_next_message([this, reason] { loop_actor::quit(reason); });
+}
+
+void node_actor::run_as_message(kj::FunctionParam<void()> handle_message) {
+  const auto keep_alive = handle();
+  guest_phase_ = guest_phase::running;
+  try {
+    intercept(handle_message);
+  } catch (...) {
+    end_in_next_message([thrown = std::current_exception()] { std::rethrow_exception(thrown); });
+  }
+  if (!will_end()) guest_phase_ = guest_phase::none;
+}
+
+/// CAF ends an actor only after one of its own messages. Whichever comes next thus runs `end`, in
+/// place of its handler.
+void node_actor::end_in_next_message(const std::function<void()>& end) {
+  guest_phase_ = guest_phase::ending;
+  become([end](const task&) { end(); }, [end](const local_message&) { end(); },
+         [end](const frame&) { end(); });
+  set_exit_handler([end](const caf::exit_msg&) { end(); });
+  defer([] {});
+}
+
 void node_actor::set_stop_handler(std::function<void()> f) {
   // CAF ends the actor at a kill, without calling this handler.
   set_exit_handler([this, f = std::move(f)](const caf::exit_msg&) {

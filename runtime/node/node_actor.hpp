@@ -154,6 +154,14 @@ class node_actor : public loop_actor {
 
   /// Terminates this actor with the error `reason`. The actor's supervisor then restarts the actor.
   void fail(std::string reason);
+  /// Like CAF's quit(), but also works within run_as_message().
+  void quit(caf::error reason = {});
+
+  /// Runs `handle_message()` like the handler of a message, but at once. Call on the event loop,
+  /// from another actor, and only unless will_end().
+  void run_as_message(kj::FunctionParam<void()> handle_message);
+  /// Returns true if such a handler has thrown or quit. No further handler of this actor runs.
+  bool will_end() const { return guest_phase_ == guest_phase::ending; }
 
   /// @internal Like node_context::inspect_backlog(), until this actor terminates.
   void inspect_backlog(std::string_view what, std::function<std::size_t()> size);
@@ -200,6 +208,10 @@ class node_actor : public loop_actor {
     std::function<void(const result<frame>&)> on_reply;
   };
 
+  /// Whether the actor runs as the guest of another actor, in run_as_message().
+  enum class guest_phase { none, running, ending };
+
+  void end_in_next_message(const std::function<void()>& end);
   caf::error on_exception(const std::exception_ptr& thrown);
   void run_without_message(kj::FunctionParam<void()> work);
   /// Returns the reference by which timers keep this actor alive, but only until it terminates.
@@ -213,6 +225,7 @@ class node_actor : public loop_actor {
   node_ptr node_;
   actor_key key_;
   bool stopping_ = false;
+  guest_phase guest_phase_ = guest_phase::none;
   const inspectable* inspected_ = nullptr;
   /// The requests of ask(), by the key under which this actor is registered for the reply.
   std::map<actor_key, pending_ask> requests_;

@@ -25,12 +25,10 @@ class application_observer {
   virtual void on_actor_started(const std::string& /*name*/, const caf::actor& /*actor*/) {}
   /// Reports an exception with the text `cause`. `source` names the code, as in "the actor worker".
   virtual void on_exception(const std::string& /*source*/, const std::string& /*cause*/) {}
-  /// Records that `caller` starts `request`. Returns a function that records the outcome, and
-  /// passes it on to `callback`.
-  virtual outcome_handler trace_call(std::string_view /*caller*/,
-                                     const detail::call_request& /*request*/,
-                                     outcome_handler callback) {
-    return callback;
+  /// Records that `caller` starts `request`. Returns a function that records the outcome, or null.
+  virtual std::function<void(const call_outcome&)> trace_call(
+      std::string_view /*caller*/, const detail::call_request& /*request*/) {
+    return nullptr;
   }
 };
 

@@ -1,6 +1,6 @@
 // The proxy plays two parts. On the caller's side, it passes calls, replies and locations on to
 // `calls_`. On the receiver's side, on_request() checks each attempt from another node against
-// `executions_`, and posts a new one to the instance. end_request() sends the reply.
+// `executions_`, and passes a new one to the instance. end_request() sends the reply.
 //
 // An *attempt* is one try to have a call executed by one instance. The caller repeats the attempt's
 // frame until it has the reply. A *start* is the random id of one run of a proxy. A node *spreads*
@@ -57,6 +57,23 @@ attempt_outcome read_actor_outcome(message::ActorReply::Reader reply) {
 answer_source read_answer_source(message::ActorReply::Reader reply) {
   if (reply.getIsPassedOn()) return answer_source::callee;
   return reply.getHasStarted() ? answer_source::handler : answer_source::host;
+}
+
+actor_call actor_call_of(execute_request&& request) {
+  auto origin = std::move(request.send);
+  if (const auto& caller = request.options.on_behalf_of) origin = origin_of_caller(*caller);
+  return {.type = request.type,
+          .body = std::move(request.body),
+          .answer = std::make_shared<callback_answer>(std::move(request.callback)),
+          .timeout = request.options.timeout,
+          .counted_as = request.counted_as,
+          .origin = std::move(origin),
+          .holder = request.flow.holder,
+          .sender = request.flow.sender,
+          .client = request.flow.caller,
+          .order = request.order,
+          .port = request.port,
+          .instance = request.instance};
 }
 
 class actor_proxy final : public node_actor {
@@ -118,6 +135,7 @@ class actor_proxy final : public node_actor {
     calls_->abandon();
     calls_.reset();
     monitors_.abandon();
+    turns_.hand_over();
     executions_.expire(time_point::max());
   }
 
@@ -126,11 +144,17 @@ class actor_proxy final : public node_actor {
   }
 
   void start_call(const std::string& actor, execute_request&& request) {
-    if (calls_) return calls_->start(actor, std::move(request));
-    // The proxy has ended, but a caller still holds its handle.
-    request.callback(
-        {outcome_kind::rejected, message::Reason::STOPPING, "the node is not serving"});
+    // The proxy may have ended, while a caller still holds its handle.
+    if (!calls_)
+      return request.callback(
+          {outcome_kind::rejected, message::Reason::STOPPING, "the node is not serving"});
+    const auto at = std::move(request.node);
+    const auto traceparent = std::move(request.options.traceparent);
+    calls_->start(calls_->receiver_named(actor), actor_call_of(std::move(request)), at,
+                  traceparent);
   }
+
+  const std::shared_ptr<outgoing_calls>& calls() const { return calls_; }
 
   void end_request(const attempt_id& attempt, attempt_outcome&& outcome, answer_source source) {
     if (!calls_) return;
@@ -142,17 +166,21 @@ class actor_proxy final : public node_actor {
     schedule_expiry();
   }
 
-  detail::monitor_token start_monitor(const std::string& actor, execute_request&& attach,
-                                      detail::monitor_request monitor) {
+  detail::monitor_token start_monitor(const std::string& actor, std::string_view at,
+                                      actor_call&& attach, detail::monitor_request monitor) {
+    // An instance's replies thus reach the caller before the news of its end.
+    const auto inbox = std::move(attach.inbox);
+    monitor.on_end = in_turn(inbox, std::move(monitor.on_end));
+    if (monitor.on_attached) monitor.on_attached = in_turn(inbox, std::move(monitor.on_attached));
     const auto id = monitors_.add(actor, std::move(monitor));
     if (!id) return nullptr;
+
     attach.type = capnp::typeId<message::AttachMonitor>();
     attach.body = std::make_shared<detail::call_body>();
     attach.body->initRoot<message::AttachMonitor>();
-    attach.callback = [this, id](call_outcome&& outcome) {
-      monitors_.on_attach_outcome(*id, outcome);
-    };
-    start_call(actor, std::move(attach));
+    attach.answer = std::make_shared<callback_answer>(
+        [this, id](call_outcome&& outcome) { monitors_.on_attach_outcome(*id, outcome); });
+    calls_->start(calls_->receiver_named(actor), std::move(attach), at, /*traceparent=*/{});
     return {nullptr, [proxy = handle(), id](void*) { of(proxy).monitors_.remove(*id); }};
   }
 
@@ -174,6 +202,15 @@ class actor_proxy final : public node_actor {
 
  private:
   bool is_member(node_id other) const { return other == node().id || node().has_node(other); }
+
+  /// Returns a function that passes its argument to `f` in a turn of `inbox`.
+  template <class Argument>
+  shared_function<void(Argument)> in_turn(std::shared_ptr<actor_inbox> inbox,
+                                          shared_function<void(Argument)> f) {
+    return [this, inbox = std::move(inbox), f = std::move(f)](Argument argument) {
+      turns_.push(*inbox, task{[f, argument] { f(argument); }});
+    };
+  }
 
   template <class Message>
   void send_empty(node_id to) {
@@ -201,7 +238,7 @@ class actor_proxy final : public node_actor {
   // -- The caller's side
 
   void execute(const execute_batch& batch) {
-    for (auto each : batch.requests) calls_->start(batch.service, std::move(each));
+    for (auto each : batch.requests) start_call(batch.service, std::move(each));
   }
 
   void on_reply(message::ActorReply::Reader reply, const understudy::sender&) {
@@ -261,7 +298,6 @@ class actor_proxy final : public node_actor {
     opened_frame opened{f};
     const auto request = opened.body<message::ActorRequest>();
     if (request.getIsForAnyNode() && !is_stopping()) spreading_nodes_.insert(from.node);
-    const auto receiver = node().registry->find(plain_actor_key(request.getActor()));
     const attempt_id attempt{from.node,       request.getStart(), request.getSlot(),
                              request.getId(), request.getOrder(), request.getPrevious()};
 
@@ -281,7 +317,7 @@ class actor_proxy final : public node_actor {
         auto delivered = std::make_shared<actor_request>(handle(), attempt, at, deadline, f);
         // Only an outside client can disconnect, and so shorten the deadline of a running request.
         if (delivered->user() != 0) executions_.request_of(attempt) = delivered;
-        return post(receiver, actor_delivery{std::move(delivered)});
+        return calls_->deliver(request.getActor().cStr(), std::move(delivered));
       }
       case execution_table::attempt_state::running:
         // The reply will follow. A repetition with less time means that the client has left.
@@ -362,6 +398,7 @@ class actor_proxy final : public node_actor {
   /// Tells the callers on this node and on all others that an instance has started or ended.
   void broadcast(const instance_changed& change) {
     is_starting_[change.actor] = change.is_starting;
+    if (change.is_live) calls_->on_local_instance(change.actor, change.inbox);
     const actor_location instance{.node = node().id,
                                   .start = executions_.start(),
                                   .epoch = change.epoch,
@@ -384,8 +421,10 @@ class actor_proxy final : public node_actor {
   std::shared_ptr<ending_notices> notices_;
   timer notice_timer_;
   monitor_table monitors_{*this};
-  std::optional<outgoing_calls> calls_{std::in_place, *this, actors_,
-                                       [this] { quit_if_drained(); }};
+  turn_queue turns_{*this, [this] { calls_->flush_metrics(); }};
+  /// Null once the proxy has ended.
+  std::shared_ptr<outgoing_calls> calls_ =
+      std::make_shared<outgoing_calls>(*this, turns_, actors_, [this] { quit_if_drained(); });
   execution_table executions_{node().ports.random->next(), memory_account_of(&node())};
   timer expiry_timer_;
   std::map<std::string, bool> is_starting_;  ///< By actor: what its instance has last announced.
@@ -404,6 +443,11 @@ actor_key plain_actor_key(const std::string& name) {
   return actor_key_of("actor/" + name);
 }
 
+std::shared_ptr<outgoing_calls> find_outgoing_calls(const node_context& node) {
+  const auto proxy = node.registry->find(actor_proxy_key());
+  return proxy ? actor_proxy::of(proxy).calls() : nullptr;
+}
+
 void start_actor_call(const caf::actor& proxy, const std::string& actor,
                       execute_request&& request) {
   actor_proxy::of(proxy).start_call(actor, std::move(request));
@@ -415,9 +459,9 @@ void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
 }
 
 detail::monitor_token start_actor_monitor(const caf::actor& proxy, const std::string& actor,
-                                          execute_request&& attach,
+                                          std::string_view at, actor_call&& attach,
                                           detail::monitor_request monitor) {
-  return actor_proxy::of(proxy).start_monitor(actor, std::move(attach), std::move(monitor));
+  return actor_proxy::of(proxy).start_monitor(actor, at, std::move(attach), std::move(monitor));
 }
 
 std::uint64_t add_monitoring_node(const caf::actor& proxy, std::uint64_t instance, node_id from) {

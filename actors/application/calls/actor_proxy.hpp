@@ -2,12 +2,12 @@
 /// The actor that carries all calls to plain actors, of both placements, at most once. Each node
 /// runs one actor proxy, which outlives the failures of the application's actors.
 ///
-///   caller: start_actor_call() --ActorRequest--> proxy --actor_delivery--> instance
-///   caller <--task-- proxy <--ActorReply-- end_actor_request()
+///   caller: start_actor_call() --ActorRequest--> proxy --inbox--> instance
+///   caller <--inbox-- proxy <--ActorReply-- end_actor_request()
 ///
 /// If the instance runs on the caller's node, the request needs no frame. The two functions enter
 /// the proxy without a message, as all actors of a node share one thread. A call within a node thus
-/// passes two mailboxes, the instance's and the caller's.
+/// passes two inboxes (inbox.hpp), the instance's and the caller's, and no mailbox.
 ///
 /// The caller's side is outgoing_calls, and the receiver's side is execution_table.
 /// The placement only decides which instance actor_locator selects. For a call to any instance of
@@ -20,6 +20,7 @@
 /// also exchanges ActorFlush and ActorFlushed with the nodes that have chosen its instances. Their
 /// last requests are thus returned, and go to another instance instead of ending as unknown.
 
+#include "actors/application/calls/actor_call.hpp"
 #include "actors/application/calls/ending_notices.hpp"
 #include "actors/client/gateway.hpp"
 #include "runtime/core/config/singleton_config.hpp"
@@ -44,8 +45,14 @@ struct instance_changed {
   std::string actor;
   understudy::epoch epoch;
   bool is_live = false;
-  bool is_starting = false;  ///< See instance_state::starting.
+  bool is_starting = false;                 ///< See instance_state::starting.
+  std::shared_ptr<actor_inbox> inbox = {};  ///< Takes the requests. Only if `is_live`.
 };
+
+class outgoing_calls;
+/// Returns the calls of the node's proxy, or null if that is not running. Use them only on the
+/// event loop, and keep only a weak pointer, which expires when the proxy ends.
+std::shared_ptr<outgoing_calls> find_outgoing_calls(const node_context& node);
 
 actor_key actor_proxy_key();
 /// Returns the key under which a node's instance of the plain actor `name` is registered.
@@ -55,11 +62,11 @@ actor_key plain_actor_key(const std::string& name);
 /// callback runs exactly once, on the event loop but in any actor, and so must only post a message.
 void start_actor_call(const caf::actor& proxy, const std::string& actor, execute_request&& request);
 
-/// Makes `proxy` set a monitor on an instance of `actor`. `attach` has the `node`, the `order` and
-/// the `port` of the call that finds the instance. Call on the event loop. The monitor's functions
-/// run there too, but in any actor, and so must only post a message.
+/// Makes `proxy` set a monitor on the instance of `actor` on the node `at`. `attach` has the
+/// `order` and the `port` of the call that finds the instance, and the `inbox` in which the
+/// monitor's functions run. Call on the event loop.
 detail::monitor_token start_actor_monitor(const caf::actor& proxy, const std::string& actor,
-                                          execute_request&& attach,
+                                          std::string_view at, actor_call&& attach,
                                           detail::monitor_request monitor);
 /// Tells `proxy` that a monitor on the node `from` has attached to the local `instance`.
 /// Returns the id of the attachment.

@@ -1,6 +1,6 @@
 #include "actors/application/calls/actor_request.hpp"
 
-#include "actors/client/gateway.hpp"
+#include "actors/application/calls/actor_call.hpp"
 #include "actors/entity/builtin_requests.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/service/execute.hpp"
@@ -33,20 +33,17 @@ call_outcome after_write(call_outcome rejection) {
 }  // namespace
 
 actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
-                             time_point deadline, const execute_request& call)
+                             time_point deadline, const actor_call& call)
     : proxy_(std::move(proxy)),
       attempt_(attempt),
       deadline_(deadline),
       type_(call.type),
-      holder_(call.flow.holder),
-      sender_(call.flow.sender),
-      origin_(call.send),
+      holder_(call.holder),
+      sender_(call.sender),
+      origin_(call.origin),
       instance_(call.instance),
       body_{call.body->getRoot<capnp::AnyPointer>().asReader(), call.body},
-      arrived_at_(now) {
-  if (const auto& caller = call.options.on_behalf_of)
-    origin_ = share_origin({.caller = {caller->name, caller->groups}});
-}
+      arrived_at_(now) {}
 
 actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
                              time_point deadline, frame received)

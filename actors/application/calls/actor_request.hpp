@@ -3,7 +3,7 @@
 /// promise of its outcome.
 ///
 /// Each request reports its end to the proxy exactly once, at the latest from its destructor.
-/// A request that dies in the mailbox of a failed instance was certainly not executed, and can wait
+/// A request that dies in the inbox of a failed instance was certainly not executed, and can wait
 /// for the next instance. A request whose responder is dropped ends as unknown.
 
 #include "messages/frame.hpp"
@@ -27,7 +27,7 @@
 
 namespace understudy {
 
-struct execute_request;
+struct actor_call;
 
 /// Identifies one attempt to execute a call. See message::ActorRequest.
 struct attempt_id {
@@ -58,7 +58,7 @@ class actor_request final : public detail::running_request {
 
   /// Creates the request of a caller on this node.
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
-                const execute_request& call);
+                const actor_call& call);
   /// Creates the request in the ActorRequest frame `received`.
   actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
                 frame received);
@@ -147,8 +147,5 @@ class actor_request final : public detail::running_request {
   std::mutex failed_calls_mutex_;
   std::vector<std::shared_ptr<detail::failed_call>> failed_calls_;
 };
-
-/// Passes a request to the actor_host that runs the instance.
-using actor_delivery = std::shared_ptr<actor_request>;
 
 }  // namespace understudy

@@ -39,7 +39,7 @@ class monitor_table {
   /// `proxy` must own this object.
   explicit monitor_table(node_actor& proxy) : proxy_(proxy) {}
 
-  /// Adds a monitor of `actor`, whose functions must only post a message.
+  /// Adds a monitor of `actor`, whose functions must only add to an inbox.
   /// @returns its id, or nullopt if there is no room. The monitor has then completed.
   std::optional<std::uint64_t> add(const std::string& actor, detail::monitor_request request);
   /// Drops the monitor `id`, unless it has completed.

@@ -2,10 +2,10 @@
 //
 // 1. start() puts the call into a *slot*, by whose index the answer finds it, and counts it in a
 //    *backlog*, which limits the pending calls to one receiver.
-// 2. try_send() starts an attempt once an instance is known. transmit() sends the attempt to
-//    another node, and repeats it until the answer comes.
+// 2. try_send() starts an attempt once an instance is known. On this node, the attempt enters that
+//    instance's inbox. transmit() sends it to another node, and repeats it until the answer comes.
 // 3. on_answer() ends the call, or lets it wait again if the attempt was not delivered.
-// 4. finish() and release() pass the outcome to the caller.
+// 4. finish() and release() pass the outcome to the caller, usually by its inbox.
 //
 // tick() drives the repetitions and the timeouts. A call has an *order* if it comes from an actor
 // whose calls must start in the order of sending. The pending calls of one such actor form a list.
@@ -62,15 +62,16 @@ constexpr int pause_per_call_tick = 9;
 constexpr std::int64_t repeated_sends_per_heartbeat = 8;
 
 /// Returns true if `outcome` only lets an entity's send wait, and so is no failure of the actor.
-bool lets_send_wait(const execute_request& request, const call_outcome& outcome) {
-  return request.send && outcome.reason == message::Reason::OVERLOADED;
+bool lets_send_wait(const actor_call& request, const call_outcome& outcome) {
+  return request.is_send() && outcome.reason == message::Reason::OVERLOADED;
 }
 
 }  // namespace
 
-outgoing_calls::outgoing_calls(node_actor& proxy, const std::vector<proxied_actor>& actors,
+outgoing_calls::outgoing_calls(node_actor& proxy, turn_queue& turns,
+                               const std::vector<proxied_actor>& actors,
                                std::function<void()> on_idle)
-    : proxy_(proxy), on_idle_(std::move(on_idle)) {
+    : proxy_(proxy), turns_(turns), on_idle_(std::move(on_idle)) {
   for (const auto& each : actors) {
     auto& added = receivers_.emplace(each.name, receiver{each}).first->second;
     if (!each.singleton) added.pool.emplace(node(), each.name, added.instances, suspected_);
@@ -79,40 +80,32 @@ outgoing_calls::outgoing_calls(node_actor& proxy, const std::vector<proxied_acto
 
 // -- Sending
 
-void outgoing_calls::start(const std::string& actor, execute_request&& request) {
+void outgoing_calls::start(receiver& to, actor_call&& request, std::string_view at,
+                           const std::string& traceparent) {
   using message::Reason;
-  auto& to = receivers_.at(actor);
-  // With tracing, the callback also ends the call's span.
-  if (node().entity_host->tracer())
-    if (auto observed = observe_call(node(), to.name, request))
-      request.callback = std::move(observed->callback);
-
   // Even a call that fails at once takes a slot, so that it is counted, and fails the calls behind
   // it.
-  auto& added = add(to, std::move(request));
+  auto& added = add(to, std::move(request), at);
+  if (node().entity_host->tracer()) start_span(added, traceparent);
   const auto now = added.started_at;
-  wake_by(now + node().timing.heartbeat, now);
+  wake_by(std::min<time_point>(now + node().timing.heartbeat, added.last_send_time), now);
 
   // Reject what can never be sent.
   if (is_stopping_) return fail(added, Reason::STOPPING, "the node is shutting down");
   const bool names_other_node = !added.node.is_none() && added.node != node().id;
   if (names_other_node && !node().has_node(added.node))
     return fail(added, Reason::MALFORMED,
-                "the cluster has no node named \"" + added.request.node + "\"");
+                "the cluster has no node named \"" + std::string{at} + "\"");
   if (added.previous != nullptr && added.previous->is_refused)
     return fail(added, Reason::OUT_OF_ORDER, earlier_call_failed_text);
   if (exceeds_limits(added))
     return refuse(added,
                   "too many calls to " + to.name + " are waiting for an outcome on " + node().name);
-
-  // A call that ends inside try_send() has left its slot, and needs no timer.
-  const auto slot = added.slot;
   try_send(added, now);
-  if (slots_[slot]) wake_by(deadline_of(added), now);
 }
 
 /// Puts `request` into a free slot, and at the end of its receiver's backlog.
-outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& request) {
+outgoing_calls::call& outgoing_calls::add(receiver& to, actor_call&& request, std::string_view at) {
   if (free_slots_.empty()) {
     free_slots_.push_back(static_cast<std::uint32_t>(slots_.size()));
     slots_.emplace_back();
@@ -122,20 +115,21 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
   free_slots_.pop_back();
   added.position = ++last_number_;
   added.started_at = proxy_.now();
-  added.timeout = detail::timeout_or(added.request.options.timeout, node().timing.request_timeout);
+  added.timeout = detail::timeout_or(added.request.timeout, node().timing.request_timeout);
+  added.last_send_time = last_send_time_of(added);
 
   // A call to any instance has no order, because each attempt may go to another node. A singleton
   // has no pool, and its calls name no node.
-  if (const auto& name = added.request.node; to.pool && name == detail::any_node) {
+  if (to.pool && at == detail::any_node) {
     added.spread = spread_call{to.idempotent_types.contains(added.request.type), added.timeout};
     added.request.order = unordered_call;
     to.pool->add_call(added.started_at);
   } else if (to.pool) {
-    added.node = name.empty() ? node().id : node_id_of(name);
+    added.node = at.empty() ? node().id : node_id_of(at);
   }
   added.bytes = sizeof(call) + added.request.body->sizeInWords() * sizeof(capnp::word);
   // Remember the rights of an outside client, which may be withdrawn while the call waits.
-  if (added.request.flow.caller != no_outside_caller)
+  if (added.request.client != no_outside_caller)
     added.withdrawal_count = node().access.users->withdrawal_count();
 
   // Count the call, and link it behind the previous pending call of the same actor.
@@ -143,11 +137,23 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, execute_request&& reques
   if (added.queue->count == 0) ++backlog_count_;
   ++added.queue->count;
   added.queue->bytes += added.bytes;
-  if (added.request.order != unordered_call)
-    added.previous = std::exchange(added.queue->last_calls[added.request.order], &added);
+  if (added.request.order != unordered_call) {
+    added.last = &added.queue->last_calls[added.request.order];
+    added.previous = std::exchange(*added.last, &added);
+  }
   if (added.previous != nullptr) added.previous->next = &added;
   memory_.add(added.bytes);
   return added;
+}
+
+void outgoing_calls::start_span(call& added, const std::string& traceparent) const {
+  const execute_request traced{.type = added.request.type,
+                               .body = added.request.body,
+                               .callback = [](const call_outcome&) {},
+                               .options = {.traceparent = traceparent},
+                               .counted_as = added.request.counted_as};
+  if (auto observed = observe_call(node(), added.to.name, traced))
+    added.end_span = std::move(observed->callback);
 }
 
 /// Returns true if `added` must be rejected for lack of space. Calls to a dead node pile up, and
@@ -176,8 +182,7 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   const auto* instance = waiting.spread ? waiting.to.pool->choose(*waiting.spread, now)
                                         : waiting.to.instances.find(waiting.node, now);
   // An instance that has stopped with this node will not come back.
-  const bool is_node_stopping = node().departure->stopping_since_ms != 0;
-  if (instance == nullptr && waiting.node == node().id && is_node_stopping)
+  if (instance == nullptr && waiting.node == node().id && node().departure->stopping_since_ms != 0)
     return fail(waiting, message::Reason::STOPPING, "the node is shutting down");
   if (instance == nullptr || suspected_.contains(instance->node)) return;
 
@@ -189,7 +194,7 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
 
   // The rights of some user were withdrawn while this client's call waited. Only the HTTP thread
   // can check the rights again, so the client has to repeat the call.
-  if (waiting.request.flow.caller != no_outside_caller &&
+  if (waiting.request.client != no_outside_caller &&
       waiting.withdrawal_count != node().access.users->withdrawal_count())
     return fail(waiting, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
 
@@ -201,15 +206,21 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
   if (waiting.spread)
     waiting.sent->load = waiting.to.pool->start_attempt(*waiting.spread, instance->node, now);
   if (instance->node != node().id) return transmit(waiting, now);
-  // The instance is on this node. A mailbox neither loses nor repeats a message, so the attempt is
-  // posted once. If the instance is gone, the request's destructor reports it as undelivered.
+  // The instance is on this node. An inbox neither loses nor repeats an entry, so the attempt is
+  // passed once. If the instance is gone, the request's destructor reports it as undelivered.
   auto request = std::make_shared<actor_request>(
       proxy_.handle(),
       attempt_id{node().id, start_, waiting.slot, last_number_, waiting.request.order,
                  waiting.previous_attempt()},
       now, std::min(deadline_of(waiting), waiting.cancelled_at), waiting.request);
   if (request->user() != 0) waiting.sent->local = request;
-  post(node().registry->find(waiting.to.key), actor_delivery{std::move(request)});
+  if (waiting.to.inbox) turns_.push(*waiting.to.inbox, std::move(request));
+}
+
+void outgoing_calls::deliver(std::string_view actor, std::shared_ptr<actor_request> request) {
+  const auto found = receivers_.find(actor);
+  if (found != receivers_.end() && found->second.inbox)
+    turns_.push(*found->second.inbox, std::move(request));
 }
 
 /// Sends the current attempt to its node, for the first time or again.
@@ -228,19 +239,20 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     out.setReceiverStart(sent.instance.start);
     out.setTimeoutMillis(
         static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(rest).count()));
-    out.setUser(pending.request.flow.holder.user);
-    out.setEndUser(pending.request.flow.holder.end_user);
-    out.setSender(static_cast<std::uint32_t>(pending.request.flow.sender));
+    out.setUser(pending.request.holder.user);
+    out.setEndUser(pending.request.holder.end_user);
+    out.setSender(static_cast<std::uint32_t>(pending.request.sender));
     out.setIsForAnyNode(pending.spread.has_value());
     out.setActor(pending.to.name);
     out.setType(pending.request.type);
-    if (const auto& caller = pending.request.options.on_behalf_of)
-      entities::write_caller(out.initCaller(), *caller);
-    if (const auto& send = pending.request.send) {
-      out.setSendId(send->send_id);
-      out.setSequenceNumber(send->sequence_number);
-      out.setWork(send->work);
-      out.setRunsAlone(send->runs_alone);
+    const auto& origin = pending.request.origin;
+    if (origin && !origin->caller.is_anonymous())
+      entities::write_caller(out.initCaller(), origin->caller);
+    if (pending.request.is_send()) {
+      out.setSendId(origin->send_id);
+      out.setSequenceNumber(origin->sequence_number);
+      out.setWork(origin->work);
+      out.setRunsAlone(origin->runs_alone);
     }
     out.setInstance(pending.request.instance);
     if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
@@ -277,7 +289,7 @@ time_point outgoing_calls::next_resend_time(const call& pending, time_point now)
   const duration usual_pause_max = timeouts.request_timeout / 4;
   const auto usual =
       now + std::min<duration>(2 * timeouts.heartbeat * pending.sent->send_count, usual_pause_max);
-  if (!pending.request.send) return usual;
+  if (!pending.request.is_send()) return usual;
 
   // Thousands of sends may be open, so they share one rate. Each still asks before its timeout.
   const auto rounds =
@@ -325,7 +337,7 @@ void outgoing_calls::query(node_id other) {
 /// repetition of the attempt carries the shorter timeout there.
 void outgoing_calls::cancel(std::uint64_t caller) {
   for (auto& each : slots_) {
-    if (!each || each->request.flow.caller != caller) continue;
+    if (!each || each->request.client != caller) continue;
     each->cancelled_at = each->started_at + wait_after_disconnect;
     if (!each->sent) return;
     if (each->sent->instance.node != node().id) return transmit(*each, proxy_.now());
@@ -359,6 +371,11 @@ void outgoing_calls::on_undelivered(call& pending) {
 
 void outgoing_calls::forget_instance(receiver& of, node_id at) {
   if (of.instances.forget(at) && of.pool) of.pool->refresh(proxy_.now());
+}
+
+void outgoing_calls::on_local_instance(std::string_view actor, std::shared_ptr<actor_inbox> inbox) {
+  if (const auto found = receivers_.find(actor); found != receivers_.end())
+    found->second.inbox = std::move(inbox);
 }
 
 void outgoing_calls::on_location(std::string_view actor, actor_location instance, bool is_live) {
@@ -468,7 +485,7 @@ void outgoing_calls::on_spread_answer(call& pending, call_outcome&& outcome, ans
 
 /// Returns false if try_send() would not start a further attempt of the sent call any more.
 bool outgoing_calls::has_time_for_attempt(const call& pending, time_point now) const {
-  return !is_stopping_ && now < std::min(pending.cancelled_at, last_send_time(pending));
+  return !is_stopping_ && now < std::min(pending.cancelled_at, pending.last_send_time);
 }
 
 /// Returns true if a sent call may leave its instance, although that may have executed the call.
@@ -529,8 +546,7 @@ void outgoing_calls::finish(call& ended, call_outcome&& outcome) {
   if (ended.next != nullptr && stops_later_calls(outcome) &&
       ended.request.type != capnp::typeId<message::AttachMonitor>()) {
     ended.next->follows_failure = true;
-    for (auto* each = ended.queue->last_calls[ended.request.order]; each != &ended && !each->sent;
-         each = each->previous)
+    for (auto* each = *ended.last; each != &ended && !each->sent; each = each->previous)
       unsent = each;
   }
   release(ended, std::move(outcome));
@@ -550,22 +566,29 @@ void outgoing_calls::release(call& ended, call_outcome&& outcome) {
   if (ended.previous != nullptr) ended.previous->next = ended.next;
   if (ended.next != nullptr)
     ended.next->previous = ended.previous;
-  else if (ended.request.order != unordered_call)
-    ended.queue->last_calls[ended.request.order] = ended.previous;
+  else if (ended.last != nullptr)
+    *ended.last = ended.previous;
 
-  // The callback may start another call, so it runs only after the slot is free.
-  const auto callback = std::move(ended.request.callback);
+  // The answer may start another call, so it runs only after the slot is free.
+  auto answer = std::move(ended.request.answer);
+  const auto inbox = std::move(ended.request.inbox);
   --ended.queue->count;
   if (ended.queue->count == 0) --backlog_count_;
   ended.queue->bytes -= ended.bytes;
   memory_.remove(ended.bytes);
   free_slots_.push_back(ended.slot);
   slots_[free_slots_.back()].reset();
-  callback(std::move(outcome));
-  if (size() == 0) on_idle_();
+
+  answer->store(std::move(outcome));
+  if (inbox)
+    turns_.push(*inbox, task{std::move(answer)});
+  else
+    (*answer)();
+  if (is_stopping_ && size() == 0) on_idle_();
 }
 
 /// Counts `outcome` in the metrics and, for a singleton, in the failures that the status reports.
+/// Also ends the span of the call.
 void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
   using message::Reason;
   auto& to = ended.to;
@@ -573,10 +596,11 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
   if (const auto type = ended.request.counted_as) {
     const auto [series, is_new] = to.series.try_emplace(*type);
     if (is_new) series->second = node().telemetry->series_of_type(to.name, *type);
-    const request_sample sample{series->second, result_of(outcome.kind, outcome.reason),
-                                now - ended.started_at};
-    node().telemetry->record({&sample, 1});
+    tally_.add(series->second, result_of(outcome.kind, outcome.reason), now - ended.started_at);
+    // A client outside the node's actors may ask for the metrics as soon as it has its outcome.
+    if (!ended.request.inbox || !turns_.is_running()) tally_.flush();
   }
+  if (ended.end_span) ended.end_span({outcome.kind, outcome.reason});
   if (!to.singleton) return;  // The status has a row only for a singleton.
   if (outcome.kind == outcome_kind::unknown)
     node()
@@ -602,14 +626,14 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
 /// A call that is sent just before its timeout ends as unknown. A waiting call therefore gives up a
 /// little earlier, so that it is rejected, and its caller can retry it safely. The margin is a
 /// tenth of its timeout, or of the usual timeout if that is shorter.
-time_point outgoing_calls::last_send_time(const call& pending) const {
+time_point outgoing_calls::last_send_time_of(const call& pending) const {
   const auto usual = std::min<duration>(pending.timeout, node().timing.request_timeout);
-  const auto end = pending.started_at + (pending.request.send ? usual : pending.timeout);
+  const auto end = pending.started_at + (pending.request.is_send() ? usual : pending.timeout);
   return end - usual / 10;
 }
 
 time_point outgoing_calls::deadline_of(const call& pending) const {
-  return pending.sent ? pending.started_at + pending.timeout : last_send_time(pending);
+  return pending.sent ? pending.started_at + pending.timeout : pending.last_send_time;
 }
 
 /// Returns true if a sent call must give up, because the singleton has moved to another node. That
@@ -632,7 +656,7 @@ void outgoing_calls::time_out(call& pending) {
   const auto timeout = std::to_string(pending.timeout / std::chrono::milliseconds{1}) + " ms";
   if (!pending.sent) {
     auto text = describe_receiver(pending) + " has no running instance within reach";
-    if (!pending.request.send)
+    if (!pending.request.is_send())
       text = "request timed out: " + text + ", and too little is left of " + timeout;
     return fail(pending, pending.to.singleton ? Reason::NO_LEADER : Reason::UNREACHABLE, text);
   }
@@ -676,7 +700,7 @@ void outgoing_calls::check(call& pending, time_point now, std::set<node_id>& wan
                 describe_receiver(pending) + " was replaced before it replied");
   // A silent node may still reply, so the call stays there while it has nowhere else to go.
   const bool is_stranded = pending.spread && pending.to.pool->is_unreachable(at);
-  const bool may_leave = is_stranded && (pending.request.send || may_repeat(pending, now));
+  const bool may_leave = is_stranded && (pending.request.is_send() || may_repeat(pending, now));
   if (may_leave && pending.to.pool->has_candidate(*pending.spread, now))
     return on_instance_lost(pending, describe_receiver(pending) + " is no longer reachable");
   // The request or its reply may have been lost.

@@ -1,6 +1,7 @@
 #pragma once
 /// The caller's side of the actor proxy: the calls of one node to plain actors, until each has its
-/// one outcome. Lives inside the proxy, and also counts and traces the calls.
+/// one outcome. Lives inside the proxy, and also counts and traces the calls. Each call is one
+/// record in a pool, wherever its receiver runs, so the placement changes none of these rules.
 ///
 /// A call waits until an instance is known, and is then sent there as one *attempt*. The attempt is
 /// repeated until the instance's node answers, and that node executes it at most once. Another
@@ -19,9 +20,12 @@
 ///
 /// All calls share one timer, because a timer of CAF costs more than a whole call.
 
+#include "actors/application/calls/actor_call.hpp"
 #include "actors/application/calls/actor_locator.hpp"
 #include "actors/application/calls/actor_proxy.hpp"
 #include "actors/application/calls/actor_request.hpp"
+#include "actors/application/calls/call_tally.hpp"
+#include "actors/application/calls/inbox.hpp"
 #include "actors/application/calls/instance_pool.hpp"
 #include "runtime/core/timer.hpp"
 #include "runtime/node/cluster/node_status.hpp"
@@ -41,11 +45,27 @@ inline envelope proxy_envelope(const node_context& from, epoch of_instance = {})
 
 class outgoing_calls {
  public:
-  /// `proxy` must own this object. `on_idle` runs whenever the last pending call has ended.
-  outgoing_calls(node_actor& proxy, const std::vector<proxied_actor>& actors,
+  struct receiver;
+
+  /// `proxy` must own this object and `turns`. After stop(), `on_idle` runs whenever the last
+  /// pending call has ended.
+  outgoing_calls(node_actor& proxy, turn_queue& turns, const std::vector<proxied_actor>& actors,
                  std::function<void()> on_idle);
 
-  void start(const std::string& actor, execute_request&& request);
+  /// Returns the plain actor `name`, which must be part of the program. Valid as long as this
+  /// object.
+  receiver& receiver_named(const std::string& name) { return receivers_.at(name); }
+  /// Starts a call to the instance on the node `at`. See execute_request::node, and
+  /// submit_options::traceparent.
+  void start(receiver& to, actor_call&& request, std::string_view at,
+             const std::string& traceparent);
+  /// Passes `request` to this node's instance of `actor`. If there is none, drops the request,
+  /// which then reports itself as undelivered.
+  void deliver(std::string_view actor, std::shared_ptr<actor_request> request);
+  /// Sets the inbox of this node's instance of `actor`.
+  void on_local_instance(std::string_view actor, std::shared_ptr<actor_inbox> inbox);
+  /// Brings the metrics up to date. Call after the turns of the inboxes.
+  void flush_metrics() { tally_.flush(); }
   /// Lets no work start for the call of the outside client `caller`, which has disconnected.
   void cancel(std::uint64_t caller);
   /// Handles the answer to an attempt. Ignores an attempt that is not pending.
@@ -68,16 +88,20 @@ class outgoing_calls {
   struct backlog {
     std::size_t count = 0;
     std::size_t bytes = 0;
-    std::map<std::uint64_t, call*> last_calls;  ///< By execute_request::order. May be null.
+    std::map<std::uint64_t, call*> last_calls;  ///< By actor_call::order. May be null.
   };
+
+ public:
   struct receiver : proxied_actor {
-    actor_key key = plain_actor_key(name);
     actor_locator instances = {};
-    std::optional<instance_pool> pool = {};  ///< nullopt for a singleton.
-    /// By node and execute_request::port. tick() drops the empty ones.
+    std::shared_ptr<actor_inbox> inbox = {};  ///< Of the latest instance on this node, or null.
+    std::optional<instance_pool> pool = {};   ///< nullopt for a singleton.
+    /// By node and actor_call::port. tick() drops the empty ones.
     std::map<std::pair<node_id, std::uint64_t>, backlog> backlogs = {};
     std::map<std::uint64_t, request_series> series = {};  ///< By request type.
   };
+
+ private:
   struct attempt {
     std::uint64_t number;
     actor_location instance;
@@ -89,10 +113,11 @@ class outgoing_calls {
     load_ticket load = {};                    ///< Only for a spread call.
   };
   struct call {
-    call(receiver& actor, execute_request&& taken) : to(actor), request(std::move(taken)) {}
+    call(receiver& actor, actor_call&& taken) : to(actor), request(std::move(taken)) {}
 
     receiver& to;
-    execute_request request;
+    actor_call request;
+    outcome_handler end_span;  ///< Set only if the call is traced.
     std::uint32_t slot = 0;
     std::uint64_t position = 0;  ///< Orders the calls by arrival.
     node_id node;                ///< None for a singleton, and for a spread call.
@@ -100,12 +125,14 @@ class outgoing_calls {
     backlog* queue = nullptr;
     time_point started_at;
     duration timeout{};
+    time_point last_send_time;                    ///< See last_send_time_of().
     time_point cancelled_at = time_point::max();  ///< See request_run::cancelled_at.
     std::size_t bytes = 0;
     std::uint64_t withdrawal_count = 0;  ///< See user_directory::withdrawal_count().
     std::optional<attempt> sent;         ///< nullopt while the call waits for an instance.
     /// The pending calls with the same order form a list, in which the sent calls come first.
     call *previous = nullptr, *next = nullptr;
+    call** last = nullptr;  ///< The list's entry in backlog::last_calls. Null without an order.
     bool follows_failure = false;
     bool is_refused = false;  ///< See refuse().
 
@@ -113,7 +140,8 @@ class outgoing_calls {
   };
 
   const node_context& node() const { return proxy_.node(); }
-  call& add(receiver& to, execute_request&& request);
+  call& add(receiver& to, actor_call&& request, std::string_view at);
+  void start_span(call& added, const std::string& traceparent) const;
   bool exceeds_limits(const call& added) const;
   void try_send(call& waiting, time_point now);
   void transmit(call& pending, time_point now);
@@ -138,13 +166,15 @@ class outgoing_calls {
   void time_out(call& pending);
   std::string describe_receiver(const call& pending) const;
   bool has_moved_away(call& pending, time_point now);
-  time_point last_send_time(const call& pending) const;
+  time_point last_send_time_of(const call& pending) const;
   time_point deadline_of(const call& pending) const;
   void tick();
   void wake_by(time_point due, time_point now);
 
   node_actor& proxy_;
+  turn_queue& turns_;
   std::function<void()> on_idle_;
+  call_tally tally_{*node().telemetry};
   std::uint64_t start_ = node().ports.random->next();
   std::uint64_t last_number_ = 0;
   std::map<std::string, receiver, std::less<>> receivers_;

@@ -1,6 +1,7 @@
 // A request passes through these stations, all on the event loop:
 //
-// 1. The request_gate holds it back until the object is ready, for example during start().
+// 1. It has its turn in the inbox. The request_gate holds it back until the object is ready, for
+// example during start().
 // 2. admit() runs it at once, or queues it in the node's request_scheduler.
 // 3. handle_request() checks its order, its deadline and the limits, and calls the handler.
 // 4. run_part() turns the handler's reply or exception into the outcome.
@@ -64,6 +65,11 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
                        call_transport* transport)
     : node_actor(config, std::move(context)),
       receiver_(std::move(receiver)),
+      // A request that is dropped unread goes back to its caller's node, for the next instance.
+      inbox_(std::make_shared<actor_inbox>(*this,
+                                           [this](const auto& request) {
+                                             if (!is_object_stopped()) gate_->admit(request);
+                                           })),
       object_(std::move(object)),
       epoch_(start.epoch),
       isolation_(isolation_periods(node().timing), now()) {
@@ -76,7 +82,8 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
   // Connect the object, whose constructor has run without a host.
   object_->scope_ = &scope_;
   object_->lifetime_ = &scope_.lifetime();
-  object_->transport_ = transport != nullptr ? transport : &transport_.emplace(*this);
+  if (transport == nullptr) transport = &transport_.emplace(*this, /*keeps_order=*/true, inbox_);
+  object_->transport_ = transport;
   object_->start_context_ = start;
   replace_transport(*object_->transport_);
   set_exit_handler([this](caf::exit_msg& exit) { intercept([&] { on_exit_request(exit); }); });
@@ -98,10 +105,7 @@ caf::behavior actor_host::make_behavior() {
     start_object();
     announce(/*is_live=*/true);
   }
-  // A request that is dropped unread goes back to its caller's node, for the next instance.
-  return serve({}, {[this](const actor_delivery& delivery) {
-                 if (!is_object_stopped()) gate_->admit(delivery);
-               }});
+  return serve({});
 }
 
 // Wraps every message, whether it is a request or the callback of a timer, a call or a watch.
@@ -131,7 +135,8 @@ void actor_host::after_message() {
 // CAF handles a kill without this function.
 void actor_host::on_exit_request(caf::exit_msg& exit) {
   if (exit.reason != caf::exit_reason::user_shutdown) return default_exit_handler(this, exit);
-  stop_object();
+  // An actor that has stopped earlier may have made its last calls to this one.
+  inbox_->run_after_entries(task{[this] { stop_object(); }});
 }
 
 /// Runs or queues a request that has passed the gate.
@@ -479,13 +484,17 @@ void actor_host::expire_handlers() {
 /// Adds `request` to the open requests. Returns the function that removes it, on any thread.
 std::function<void()> actor_host::track_open(const std::shared_ptr<actor_request>& request) {
   open_requests_.emplace_hint(open_requests_.end(), ++last_open_request_, request);
-  return [this, host = address(), number = last_open_request_] {
-    post(caf::actor_cast<caf::actor>(host), task{[this, number] {
-           open_requests_.erase(number);
-           has_answered = true;
-           quit_if_drained();
-         }});
+  return [this, host = address(), lifetime = &scope_.lifetime(), number = last_open_request_] {
+    // `host` keeps the memory of this object, so no later actor can have the same address.
+    if (running_actor == lifetime) return on_request_ended(number);
+    post(caf::actor_cast<caf::actor>(host), task{[this, number] { on_request_ended(number); }});
   };
+}
+
+void actor_host::on_request_ended(std::uint64_t number) {
+  open_requests_.erase(number);
+  has_answered = true;
+  quit_if_drained();
 }
 
 // -- The life of the object
@@ -525,7 +534,7 @@ void actor_host::announce(bool is_live) {
   // A singleton has no other instance to which its calls could go meanwhile.
   is_starting_ = is_live && !receiver_.is_singleton && !is_ready() && !has_answered;
   post(node().registry->find(actor_proxy_key()),
-       instance_changed{receiver_.name, epoch_, is_live, is_starting_});
+       instance_changed{receiver_.name, epoch_, is_live, is_starting_, is_live ? inbox_ : nullptr});
 }
 
 void actor_host::start_object() {
@@ -551,8 +560,8 @@ void actor_host::stop_object() {
   queue_.clear();
   gate_->clear();
   scope_.begin_stop();
-  // A long poll whose caller has given up would only hold up the stop.
-  for (const auto& [number, each] : open_requests_)
+  // A long poll whose caller has given up would only hold up the stop. Its end changes the map.
+  for (const auto all = open_requests_; const auto& [number, each] : all)
     if (const auto open = each.lock(); open && open->deadline() <= now())
       open->finish(call_outcome{outcome_kind::unknown, message::Reason::TIMED_OUT,
                                 receiver_.name + " on " + node().name + " did not reply in time"});
@@ -621,6 +630,7 @@ void actor_host::on_exit() {
     const handler_scope blamed{node().ports, work};
     const auto running = scope_.enter();
     scope_.close();
+    inbox_->close();
   }
   coroutine_memory_.set(0);
 

@@ -4,8 +4,7 @@
 /// exceptions into outcomes. A singleton's subclass adds the lease.
 ///
 /// The calls of outside clients wait in the node's request_scheduler. Those of actors run directly,
-/// except while the host has requests in the scheduler. The scheduler's next turn may then be a
-/// task of this host, and a backlog in the mailbox would hold up all services of the node.
+/// except while the host has requests in the scheduler, which they must not overtake.
 ///
 /// On `user_shutdown`, the host takes no more requests, runs the object's stop() once, and waits
 /// until that and the open requests have ended. Its parent bounds this wait with a kill. However
@@ -112,12 +111,14 @@ class actor_host : public node_actor, public answering_actor {
   void expire_handlers();
   void run_lifecycle_function(const lifecycle_function& function, std::function<void()> on_end);
   std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
+  void on_request_ended(std::uint64_t number);
   void quit_if_drained();
   void end_open_requests();
   void destroy_object();
 
   receiver_info receiver_;
   running_work own_work_ = work_of_actor(receiver_);
+  std::shared_ptr<actor_inbox> inbox_;
   std::optional<actor_transport> transport_;
   actor_scope scope_{*this, receiver_, [this] { return may_run(); }};
   std::optional<request_gate> gate_;

@@ -2,8 +2,8 @@
 //
 // A call passes start_call(), submit() and route(). submit() applies the limits. route() sends a
 // request for a service or an entity to the service's gateway, and one for a plain actor to the
-// actor proxy. The outcome returns as a task in the host's mailbox. A watch goes to the watch hub,
-// which offers each new value to an actor_subscription.
+// actor proxy. The outcome returns through the host's mailbox, or from a plain actor through its
+// inbox. A watch goes to the watch hub, which offers each new value to an actor_subscription.
 //
 // A *sequence* is the calls of the host to one receiver for one end user. They keep their order, so
 // a call that fails also fails those behind it. If the host serves a TCP connection, each pending
@@ -11,6 +11,7 @@
 #include "actors/application/plain/actor_transport.hpp"
 
 #include "actors/application/calls/actor_proxy.hpp"
+#include "actors/application/calls/outgoing_calls.hpp"
 #include "actors/client/gateway_client.hpp"
 #include "actors/client/late_reply.hpp"
 #include "actors/entity/builtin_requests.hpp"
@@ -35,7 +36,46 @@ struct held_watches {
   std::vector<std::weak_ptr<subscription>> refused;  ///< These wait for a `resume_watch`.
 };
 
+/// Spares each call the lookups by name.
+struct actor_transport::known_receiver : entities::located_receiver {
+  /// Connects to the node's proxy, if necessary. Returns false if that is not running.
+  bool has_proxy(const node_context& node) {
+    if (!lifetime_of_calls.expired()) return true;
+    const auto found = find_outgoing_calls(node);
+    if (!found) return false;
+    in_proxy = &found->receiver_named(info->name);
+    calls = found.get();
+    lifetime_of_calls = found;
+    return true;
+  }
+
+  const char* class_id;
+  // These three are only for a plain actor.
+  std::weak_ptr<void> lifetime_of_calls = {};
+  outgoing_calls* calls = nullptr;
+  outgoing_calls::receiver* in_proxy = nullptr;
+};
+
 namespace {
+
+/// The caller's record of one call, to which the handles of the call refer.
+struct awaited_call final : call_answer {
+  explicit awaited_call(const node_context& of) : node(of) {}
+
+  void store(call_outcome&& outcome) override {
+    if (trace) trace(outcome);
+    state.store_outcome(std::move(outcome));
+  }
+  void operator()() override {
+    continue_work(node, work, [this] { state.complete_with_stored_outcome(); });
+  }
+
+  const node_context& node;
+  /// The callbacks continue this work, so that a crash in them counts against it.
+  const running_work work = current_work();
+  std::function<void(const call_outcome&)> trace;
+  detail::call_state state;
+};
 
 /// Passes the states of an entity to an actor. The actor shares the hub's thread, so the actor's
 /// mailbox cannot grow faster than the actor reads.
@@ -77,25 +117,6 @@ class actor_subscription final : public subscription {
   std::weak_ptr<held_watches> all_;
   std::shared_ptr<const watched_value> last_state_;  ///< Always null for the watch of a query.
 };
-
-/// Returns the receiver of `to`. Throws `rejected` if the class is unknown or the key is invalid.
-entities::located_receiver locate_receiver(const node_context& node,
-                                           const detail::call_address& to) {
-  const auto found = node.entity_host->locate(to.receiver_class);
-  const auto& info = *found.info;
-  if (found.service != nullptr)
-    detail::check_entity_key(to.key);
-  else if (info.is_singleton && !to.key.empty())
-    throw rejected{detail::actor_address_error(info.name, info.class_id, info.is_singleton)};
-  return found;
-}
-
-/// Returns true if `to`, which names a class, stands for any instance of an actor on each node.
-bool is_any_instance(const node_context& node, const detail::call_address& to) try {
-  return to.key.empty() && !locate_receiver(node, to).info->is_singleton;
-} catch (const rejected&) {
-  return false;
-}
 
 /// Throws `rejected` if the name in a service_ref belongs to a plain actor.
 void check_service_name(const node_context& node, const std::string& name) {
@@ -158,39 +179,19 @@ void post_when_running(node_actor& host, actor_key receiver, Message msg) {
              [&host, receiver, msg] { post_when_running(host, receiver, msg); });
 }
 
-/// The task that passes an outcome to its handler. It is built in place, because an outcome is
-/// large enough for each move to count.
-struct outcome_delivery {
-  outcome_delivery(outcome_handler&& to, call_outcome&& result)
-      : handler(std::move(to)), outcome(std::move(result)) {}
-  void operator()() { handler(std::move(outcome)); }
-
-  outcome_handler handler;
-  call_outcome outcome;
-};
-
-/// Returns a callback that runs `handler` in a task of `host`. The callback moves the handler away,
-/// and so must be called only once.
-outcome_handler post_outcome_to(node_actor& host, outcome_handler&& handler) {
-  return [to = host.address(), handler = std::move(handler)](call_outcome&& result) mutable {
-    auto delivery = std::make_shared<outcome_delivery>(std::move(handler), std::move(result));
-    post(caf::actor_cast<caf::actor>(to), task{std::move(delivery)});
-  };
-}
-
-/// Returns a function that passes its argument to `f` in a task of `host`.
-template <class Argument>
-shared_function<void(Argument)> post_to(node_actor& host, shared_function<void(Argument)> f) {
-  return [to = host.address(), f = std::move(f)](Argument argument) {
-    post(caf::actor_cast<caf::actor>(to), task{[f, argument] { f(argument); }});
+/// Returns a callback for a gateway, which runs `answer`.
+outcome_handler callback_of(std::shared_ptr<call_answer>&& answer) {
+  return [answer = std::move(answer)](call_outcome&& result) {
+    answer->store(std::move(result));
+    (*answer)();
   };
 }
 
 /// Makes `handler` hold `room`, which may be null. The room then stays occupied until the call has
 /// its outcome, even if the calling actor ends earlier.
-void keep_until_outcome(const detail::port_calls::ticket& room, outcome_handler& handler) {
-  if (!room) return;
-  handler = [room, inner = std::move(handler)](call_outcome&& result) { inner(std::move(result)); };
+outcome_handler holding(const detail::port_calls::ticket& room, outcome_handler handler) {
+  if (!room) return handler;
+  return [room, inner = std::move(handler)](call_outcome&& result) { inner(std::move(result)); };
 }
 
 /// Wraps `request` in a message::Invoke. A request without a body reads the entity's state.
@@ -246,33 +247,39 @@ std::size_t body_bytes_of(const detail::call_request& request) {
   return request.body ? request.body->sizeInWords() * sizeof(capnp::word) : 0;
 }
 
-actor_transport::actor_transport(node_actor& host, bool keeps_order)
+actor_transport::actor_transport(node_actor& host, bool keeps_order,
+                                 std::shared_ptr<actor_inbox> inbox)
     : host_(host),
+      inbox_(inbox ? std::move(inbox) : std::make_shared<actor_inbox>(host)),
       order_(keeps_order ? host.id() : 0),
       gateways_(std::make_unique<gateway_client>(host)),
       watches_(std::make_shared<held_watches>()) {}
 
-actor_transport::~actor_transport() = default;
+actor_transport::~actor_transport() {
+  inbox_->close();
+}
 
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
-  auto state = std::make_shared<detail::call_state>();
+  auto call = std::make_shared<awaited_call>(host_.node());
   if (const auto* actor = detail::running_actor)
-    state->report_unchecked_failure(actor->log_unchecked_failure, &request);
-  // The callback continues the current request, so that a crash in it counts against that request.
-  outcome_handler callback = continue_current_work(
-      host_.node(), [state](call_outcome&& result) { state->complete(std::move(result)); });
-  callback = host_.node().ports.observer->trace_call(host_.name(), request, std::move(callback));
-  submit(std::move(request), std::move(callback));
+    call->state.report_unchecked_failure(actor->log_unchecked_failure, &request);
+  call->trace = host_.node().ports.observer->trace_call(host_.name(), request);
+  std::shared_ptr<detail::call_state> state{call, &call->state};
+  submit(std::move(request), std::move(call));
   return state;
 }
 
 void actor_transport::submit(detail::call_request&& request, outcome_handler callback) {
+  submit(std::move(request), std::make_shared<callback_answer>(std::move(callback)));
+}
+
+void actor_transport::submit(detail::call_request&& request, std::shared_ptr<call_answer> answer) {
   using message::Reason;
   accept_visitor(request);
   const auto room = port_ ? port_->add_call(address_, body_bytes_of(request)) : nullptr;
   const auto reject = [&](std::uint64_t sequence, Reason reason, const char* text) {
-    keep_until_outcome(room, callback);
-    reject_later(sequence, std::move(callback), {outcome_kind::rejected, reason, text});
+    reject_later(sequence, holding(room, callback_of(std::move(answer))),
+                 {outcome_kind::rejected, reason, text});
   };
   // The calls of all connections of a port share one bound.
   if (port_ && !room)
@@ -285,7 +292,7 @@ void actor_transport::submit(detail::call_request&& request, outcome_handler cal
     return reject(no_sequence, Reason::OUT_OF_ORDER, earlier_call_failed_text);
   try {
     check_end_user(request.options);
-    route(request, callback, room);
+    route(request, answer, room);
   } catch (const forbidden& e) {
     reject(sequence_of(request), Reason::FORBIDDEN, e.what());
   } catch (const rejected& e) {
@@ -326,84 +333,125 @@ std::size_t actor_transport::send_or_drop_queued() {
   return gateways_->send_or_drop_queued() + unreported_rejections;
 }
 
+actor_transport::known_receiver& actor_transport::locate(const detail::call_address& to) {
+  auto found = std::ranges::find(receivers_, to.receiver_class, &known_receiver::class_id);
+  if (found == receivers_.end()) {
+    const auto located = host_.node().entity_host->locate(to.receiver_class);
+    found = receivers_.insert(found, {located, to.receiver_class});
+  }
+
+  const auto& info = *found->info;
+  if (found->service != nullptr)
+    detail::check_entity_key(to.key);
+  else if (info.is_singleton && !to.key.empty())
+    throw rejected{detail::actor_address_error(info.name, info.class_id, info.is_singleton)};
+  return *found;
+}
+
+/// Returns true if `to`, which names a class, stands for any instance of an actor on each node.
+bool actor_transport::is_any_instance(const detail::call_address& to) try {
+  return to.key.empty() && !locate(to).info->is_singleton;
+} catch (const rejected&) {
+  return false;
+}
+
 /// Returns the id of the sequence to which `request` belongs, or 0 if the request has no order.
-std::uint64_t actor_transport::sequence_of(const detail::call_request& request) const {
+std::uint64_t actor_transport::sequence_of(const detail::call_request& request) {
   const auto& [to, key] = request.to;
   // There is no order for a host that keeps none, a record-level request, the wait for an open
   // request, a read at a weak level, or a call to any instance.
   if (order_ == 0 || !to || request.resume || !request.options.reads.allows_writes()) return 0;
-  if (is_any_instance(host_.node(), request.to)) return 0;
+  if (is_any_instance(request.to)) return 0;
   const auto user = request.options.on_behalf_of.value_or(principal{}).name;
   // The length of the user's name keeps it apart from the key.
   return actor_key_of(fmt::format("{} {} {} {}{}", order_, to, user.size(), user, key)).value;
 }
 
 /// Passes `request` to the gateway of its service, or to the actor proxy.
-void actor_transport::route(detail::call_request& request, outcome_handler& callback,
+void actor_transport::route(detail::call_request& request, std::shared_ptr<call_answer>& answer,
                             const ticket& room) {
+  detail::check_timeout(request.options.timeout);
+  auto* const to = request.to.receiver_class != nullptr ? &locate(request.to) : nullptr;
+  if (to != nullptr && to->service == nullptr) return route_to_actor(request, *to, answer, room);
+
   const auto type = request.type_id;
-  const auto timeout = request.options.timeout;
-  detail::check_timeout(timeout);
   const auto sender = sender_of_call(request.options);
   const auto end_user = end_user_of(host_.node(), request);
 
   // A record-level request goes to the gateway of its service as it is.
-  if (request.to.receiver_class == nullptr) {
+  if (to == nullptr) {
     if (end_user != 0) throw rejected{detail::no_caller_text};
     check_service_name(host_.node(), request.to.key);
-    execute_request call{type, request.body, std::move(callback), request.options, type};
+    execute_request call{type, request.body, holding(room, callback_of(std::move(answer))),
+                         request.options, type};
     call.flow.sender = sender;
     scope_idempotency_key(call, {}, /*is_public=*/false);
-    keep_until_outcome(room, call.callback);
     return gateways_->submit(request.to.key, std::move(call));
-  }
-
-  // A call to a plain actor goes to the actor proxy.
-  const auto to = locate_receiver(host_.node(), request.to);
-  if (to.service == nullptr) {
-    detail::check_actor_options(request.options);
-    named_end_user caller;
-    if (request.options.on_behalf_of) caller = take_caller(request.options);
-    if (end_user != 0 && to.info->is_caf_actor) throw rejected{detail::no_caller_text};
-    keep_until_outcome(room, callback);
-    if (request.to.key.empty() && !to.info->is_singleton) request.to.key = detail::any_node;
-    execute_request call{.type = type,
-                         .body = std::move(request.body),
-                         .callback = post_outcome_to(host_, std::move(callback)),
-                         .options = {.on_behalf_of = std::move(caller),
-                                     .timeout = timeout,
-                                     .traceparent = std::move(request.options.traceparent)},
-                         .counted_as = type,
-                         .flow = {.holder = {.end_user = end_user}, .sender = sender},
-                         .node = std::move(request.to.key),
-                         .order = order_,
-                         .port = port_ ? port_->id : 0,
-                         .instance = request.instance};
-    if (const auto proxy = host_.node().registry->find(actor_proxy_key()))
-      return start_actor_call(proxy, to.info->name, std::move(call));
-    return gateways_->submit(to.info->name, std::move(call));  // Waits for the proxy's start.
   }
 
   // A request to an entity is wrapped in an Invoke, which names the entity and the end user.
   if (request.resume) detail::check_request_id(*request.resume);
   const auto sequence = sequence_of(request);
   const auto caller = take_caller(request.options);
-  const auto* handler = to.info->find(type);
+  const auto* handler = to->info->find(type);
   const bool is_query = !request.body || (handler != nullptr && handler->is_read_only);
   request.options.read_only |= is_query;
-  execute_request call{capnp::typeId<message::Invoke>(),
-                       invoke_of(request, *to.info, caller, end_user), std::move(callback),
-                       request.options, entity_call_type(to.info->name, type)};
+  execute_request call{
+      capnp::typeId<message::Invoke>(), invoke_of(request, *to->info, caller, end_user),
+      callback_of(std::move(answer)), request.options, entity_call_type(to->info->name, type)};
   call.flow = {
       .holder = {.end_user = end_user}, .sender = sender, .is_from_program = end_user == 0};
   const bool is_public = handler != nullptr && handler->is_public;
   scope_idempotency_key(call, caller, is_public && end_user != 0);
   if (request.resume || (handler != nullptr && handler->has_responder))
-    await_late_reply(host_, to.service->name(), call, request.resume.value_or(""), watches_);
+    await_late_reply(host_, to->service->name(), call, request.resume.value_or(""), watches_);
   call.is_query = is_query;
   call.order = sequence;
-  keep_until_outcome(room, call.callback);
-  gateways_->submit(to.service->name(), std::move(call));
+  call.callback = holding(room, std::move(call.callback));
+  gateways_->submit(to->service->name(), std::move(call));
+}
+
+void actor_transport::route_to_actor(detail::call_request& request, known_receiver& to,
+                                     std::shared_ptr<call_answer>& answer, const ticket& room) {
+  auto& options = request.options;
+  detail::check_actor_options(options);
+  const share_id holder{.end_user = end_user_of(host_.node(), request)};
+  const auto sender = sender_of_call(options);
+  auto origin = options.on_behalf_of ? origin_of_caller(take_caller(options)) : nullptr;
+  if (holder.end_user != 0 && to.info->is_caf_actor) throw rejected{detail::no_caller_text};
+  const bool is_for_any_node = request.to.key.empty() && !to.info->is_singleton;
+  const auto at = is_for_any_node ? detail::any_node : std::string_view{request.to.key};
+  const auto port = port_ ? port_->id : 0;
+
+  if (to.has_proxy(host_.node()))
+    return to.calls->start(*to.in_proxy,
+                           {.type = request.type_id,
+                            .body = std::move(request.body),
+                            .answer = std::move(answer),
+                            .inbox = inbox_,
+                            .timeout = options.timeout,
+                            .counted_as = request.type_id,
+                            .origin = std::move(origin),
+                            .holder = holder,
+                            .sender = sender,
+                            .order = order_,
+                            .port = port,
+                            .room = room,
+                            .instance = request.instance},
+                           at, options.traceparent);
+
+  // The proxy is also the actor's gateway, for whose start the call now waits.
+  if (origin) options.on_behalf_of = origin->caller;
+  gateways_->submit(to.info->name, {.type = request.type_id,
+                                    .body = std::move(request.body),
+                                    .callback = holding(room, callback_of(std::move(answer))),
+                                    .options = std::move(options),
+                                    .counted_as = request.type_id,
+                                    .flow = {.holder = holder, .sender = sender},
+                                    .node = std::string{at},
+                                    .order = order_,
+                                    .port = port,
+                                    .instance = request.instance});
 }
 
 void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
@@ -412,26 +460,24 @@ void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
 }
 
 detail::monitor_token actor_transport::start_monitor(detail::monitor_request request) try {
-  const auto& actor = *locate_receiver(host_.node(), request.of).info;
+  const auto& actor = *locate(request.of).info;
   const bool names_node = !request.of.key.empty() && request.of.key != detail::any_node;
   if (!actor.is_singleton && !names_node)
     throw rejected{actor.name + " runs on each node, and a monitor needs one instance: name its " +
                    "node, as in ref<" + detail::class_name(actor.class_id) + ">{\"a\"}"};
 
-  request.on_end = post_to(host_, std::move(request.on_end));
-  if (request.on_attached) request.on_attached = post_to(host_, std::move(request.on_attached));
-  const auto proxy = host_.node().registry->find(actor_proxy_key());
-  if (!proxy) {
-    request.on_end({end_reason::unreachable, "the node is not serving"});
+  if (!find_outgoing_calls(host_.node())) {
+    host_.defer([on_end = std::move(request.on_end)] {
+      on_end({end_reason::unreachable, "the node is not serving"});
+    });
     return nullptr;
   }
 
   // With the order and the port of the host's calls, it takes its place among them.
-  execute_request attach;
-  attach.node = request.of.key;
-  attach.order = order_;
-  attach.port = port_ ? port_->id : 0;
-  return start_actor_monitor(proxy, actor.name, std::move(attach), std::move(request));
+  const auto at = request.of.key;
+  return start_actor_monitor(host_.node().registry->find(actor_proxy_key()), actor.name, at,
+                             {.inbox = inbox_, .order = order_, .port = port_ ? port_->id : 0},
+                             std::move(request));
 } catch (const rejected& e) {
   throw std::invalid_argument{e.what()};
 }
@@ -447,7 +493,7 @@ void actor_transport::subscribe(detail::call_request read,
                                 std::shared_ptr<subscription> watcher) try {
   accept_visitor(read);
   check_end_user(read.options);
-  const auto of = locate_receiver(host_.node(), read.to);
+  const entities::located_receiver of = locate(read.to);
   watcher->sender = sender_of_call(read.options);
   const auto end_user = end_user_of(host_.node(), read);
   watcher->end_user = end_user;

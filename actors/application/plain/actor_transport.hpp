@@ -3,16 +3,18 @@
 /// entities and services go to the node's gateways, calls to plain actors go to the node's actor
 /// proxy, and watches go to the node's watch hub. Callbacks run in the host's context.
 
+#include "actors/application/calls/inbox.hpp"
 #include "actors/application/plain/port_calls.hpp"
 #include "runtime/core/calls/call_transport.hpp"
 
 #include <memory>
 #include <set>
+#include <vector>
 
 namespace understudy {
 
+class call_answer;
 class gateway_client;
-class node_actor;
 class subscription;
 struct held_watches;
 
@@ -21,9 +23,10 @@ std::size_t body_bytes_of(const detail::call_request& request);
 class actor_transport final : public detail::call_transport {
  public:
   /// `host` must own this object, and must run tasks. Calls keep their order only if `host` is one
-  /// caller, and not the agent of many.
-  explicit actor_transport(node_actor& host, bool keeps_order = true);
-  /// Ends the watches.
+  /// caller, and not the agent of many. A host that takes requests passes its `inbox`.
+  explicit actor_transport(node_actor& host, bool keeps_order = true,
+                           std::shared_ptr<actor_inbox> inbox = {});
+  /// Ends the watches, and closes the inbox.
   ~actor_transport() override;
 
   std::shared_ptr<detail::call_state> start_call(detail::call_request request) override;
@@ -50,16 +53,26 @@ class actor_transport final : public detail::call_transport {
 
  private:
   using ticket = detail::port_calls::ticket;
+  struct known_receiver;
 
+  void submit(detail::call_request&& request, std::shared_ptr<call_answer> answer);
   void reject_later(std::uint64_t sequence, outcome_handler callback, call_outcome rejection);
   /// Throws `forbidden` if `options` name an end user who could pass for a user.
   void check_end_user(const submit_options& options) const;
-  /// Takes `callback`, unless it throws `rejected`.
-  void route(detail::call_request& request, outcome_handler& callback, const ticket& room);
+  /// These two functions take `answer`, unless they throw `rejected`.
+  void route(detail::call_request& request, std::shared_ptr<call_answer>& answer,
+             const ticket& room);
+  void route_to_actor(detail::call_request& request, known_receiver& to,
+                      std::shared_ptr<call_answer>& answer, const ticket& room);
+  /// Throws `rejected` if the class is unknown or the key is invalid.
+  known_receiver& locate(const detail::call_address& to);
   /// Returns the value that `request` shares with the calls among which it keeps its order, or 0.
-  std::uint64_t sequence_of(const detail::call_request& request) const;
+  std::uint64_t sequence_of(const detail::call_request& request);
+  bool is_any_instance(const detail::call_address& to);
 
   node_actor& host_;
+  std::shared_ptr<actor_inbox> inbox_;
+  std::vector<known_receiver> receivers_;     ///< The classes that the host has addressed so far.
   std::uint64_t order_;                       ///< See execute_request::order.
   std::shared_ptr<detail::port_calls> port_;  ///< Null unless the host serves a connection.
   std::string address_;

@@ -117,18 +117,23 @@ std::string call_state::name() const {
 void call_state::complete(call_outcome&& result) {
   std::unique_lock lock{mutex_};
   if (is_complete_) return;
-  // result() reads the outcome without the lock, so store it before setting the flag.
-  result_.emplace(std::move(result));
+  store_outcome(std::move(result));
+  run_callbacks(std::move(lock));
+}
+
+/// Completes the call, whose outcome is stored. `lock` holds `mutex_`.
+void call_state::run_callbacks(std::unique_lock<std::mutex> lock) {
+  // result() reads the outcome without the lock, so the flag is set last.
   if (result_->kind != outcome_kind::done)
     failure_.reset(new failed_call{report_ ? name() : "", *result_, report_});
-  is_complete_ = true;
+  is_complete_.store(true, std::memory_order_release);
   if (const auto request = started_by_.lock()) request->end_operation(may_write_, result_->kind);
 
   // Run the callbacks without the lock, because they usually read this call's reply.
   const auto first = std::move(first_);
   const auto further = std::move(further_);
   lock.unlock();
-  completed_.notify_all();
+  if (completed_) completed_->notify_all();
   if (first.callback) run(first);
   for (const auto& each : further) run(each);
 }
@@ -176,7 +181,7 @@ void call_state::drop_callback() {
 
 void call_state::block() {
   std::unique_lock lock{mutex_};
-  completed_.wait(lock, [this] { return is_complete(); });
+  completed_->wait(lock, [this] { return is_complete(); });
 }
 
 void call_state::wait() {

@@ -223,8 +223,12 @@ void check_timeout(std::chrono::milliseconds timeout);
 /// The state that all copies of a call_result share. Thread-safe.
 class call_state final : public result_memory {
  public:
-  /// `waiter` blocks until the call is complete. Without a waiter, wait() throws.
-  explicit call_state(std::function<void(call_state&)> waiter = {}) : waiter_(std::move(waiter)) {}
+  /// `waiter` blocks until the call is complete.
+  explicit call_state(std::function<void(call_state&)> waiter) : waiter_(std::move(waiter)) {
+    completed_.emplace();
+  }
+  /// Creates a call whose wait() throws. Not defaulted, like the constructor of call_body.
+  call_state() {}                     // NOLINT(modernize-use-equals-default)
   ~call_state() noexcept override {}  // NOLINT: that of `reader_` is declared to throw.
 
   /// Has `report` told if the call fails, and no code looks at the outcome. Call before the call
@@ -233,6 +237,10 @@ class call_state final : public result_memory {
   /// Stores the outcome and runs the callbacks. Does nothing if the call is already complete.
   void complete(call_outcome&& result);
   void complete(const call_outcome& result) { complete(call_outcome{result}); }
+  /// These two functions take the place of complete() if only one party can complete the call. The
+  /// call stays pending in between.
+  void store_outcome(call_outcome&& result) { result_.emplace(std::move(result)); }
+  void complete_with_stored_outcome() { run_callbacks(std::unique_lock{mutex_}); }
   /// Counts the call among the open operations of the current request, if there is one.
   /// `may_write` is false if the call cannot change anything.
   void belong_to_current_request(bool may_write);
@@ -266,11 +274,12 @@ class call_state final : public result_memory {
   };
 
   std::string name() const;
+  void run_callbacks(std::unique_lock<std::mutex> lock);
   void run(const continuation& next) const;
 
   std::function<void(call_state&)> waiter_;
   std::mutex mutex_;
-  std::condition_variable completed_;
+  std::optional<std::condition_variable> completed_;  ///< Only with a waiter.
   std::atomic<bool> is_complete_{false};
   continuation first_;  ///< Apart from the others, so that the usual call needs no vector.
   std::vector<continuation> further_;

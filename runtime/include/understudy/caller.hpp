@@ -130,7 +130,7 @@ class call_result {
     detail::refuse_coroutine<F, call_result>();
     // The state owns the callback, so a strong reference in the callback would form a cycle.
     state_->add_callback([weak = std::weak_ptr{state_}, f = std::move(f)]() mutable {
-      if (auto state = weak.lock()) (void)f(call_result{state});
+      if (auto state = weak.lock()) (void)f(call_result{std::move(state)});
     });
   }
   /// Waits until the call has completed, and returns this handle. Blocks the thread in a program

@@ -96,17 +96,15 @@ void observer_port::on_exception(const std::string& source, const std::string& c
     report(source + " on " + process->name + " has failed: " + cause);
 }
 
-outcome_handler observer_port::trace_call(std::string_view caller,
-                                          const detail::call_request& request,
-                                          outcome_handler callback) {
+std::function<void(const call_outcome&)> observer_port::trace_call(
+    std::string_view caller, const detail::call_request& request) {
   // The number ties the line of the call to the later line of its outcome.
   ++call_count_;
   auto label = fmt::format("call {} of {}: ", call_count_, caller);
   log_call(label + describe_call(request));
-  return [self = shared_from_this(), label = std::move(label), reply_type = request.reply,
-          callback = std::move(callback)](call_outcome result) {
+  return [self = shared_from_this(), label = std::move(label),
+          reply_type = request.reply](const call_outcome& result) {
     self->log_call(label + describe_outcome(reply_type, result));
-    callback(std::move(result));
   };
 }
 

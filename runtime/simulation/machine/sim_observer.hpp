@@ -22,8 +22,8 @@ class observer_port final : public application_observer,
 
   void on_actor_started(const std::string& name, const caf::actor& actor) override;
   void on_exception(const std::string& source, const std::string& cause) override;
-  outcome_handler trace_call(std::string_view caller, const detail::call_request& request,
-                             outcome_handler callback) override;
+  std::function<void(const call_outcome&)> trace_call(std::string_view caller,
+                                                      const detail::call_request& request) override;
 
   /// Returns the application's actors that are running, by name.
   const std::map<std::string, caf::actor_addr, std::less<>>& actors() const { return actors_; }

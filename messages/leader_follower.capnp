@@ -86,6 +86,8 @@ struct AppendReply {
   backlogged @14 :Bool;
   # True if the follower has no memory for further entries until its disk has caught up.
   wantsSnapshotTurn @15 :Bool;  # True while the follower's own snapshot is due or in progress.
+  prefersToFollow @16 :Bool;
+  # True while the follower's node has yet to check partition_by() on the keys of other partitions.
 }
 
 struct TimeoutNow {

@@ -122,7 +122,9 @@ result<key_checks> validate_partitioning(const app& application, const cluster_c
     if (has_passed || (check.has_read_all && check.has_seen_keys)) {
       checked += line;
     } else if (!is_accepted) {
-      remaining[each.name()] = [each, build](partition_id partition, std::string_view key) {
+      auto& later = remaining[each.name()];
+      if (has_function) later.samples = std::make_shared<key_check::progress>();
+      later.problem_of = [each, build](partition_id partition, std::string_view key) {
         return is_misplaced(each, key, partition) ? describe_misplaced(each, key, partition, build)
                                                   : std::string{};
       };

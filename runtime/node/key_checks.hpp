@@ -4,15 +4,27 @@
 
 #include "runtime/core/records/partition.hpp"
 
+#include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 
 namespace understudy {
 
-/// Returns why the program would not find `stored_key` in the partition, or an empty string.
-using key_check = std::function<std::string(partition_id, std::string_view stored_key)>;
+struct key_check {
+  struct progress {
+    std::set<std::uint32_t> passed;  ///< The partitions whose sample has passed.
+    bool is_complete = false;        ///< True once that has held for all local replicas.
+  };
+
+  /// Returns why the program would not find `stored_key` in the partition, or an empty string.
+  std::function<std::string(partition_id, std::string_view stored_key)> problem_of;
+  /// Shared by the replicas. Null for a service without the function, which places keys by default.
+  std::shared_ptr<progress> samples;
+};
 
 /// By the name of the service. Lacks the services that have passed at the start.
 using key_checks = std::map<std::string, key_check>;

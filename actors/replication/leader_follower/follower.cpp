@@ -309,8 +309,9 @@ bool can_quiesce(follower_actor* self, const log_appender::append_request& conte
   const bool has_same_log = verified == last && content.commit == last;
   const bool has_no_work =
       store.commit == last && store.applied == last && store.log->durable_index() == last;
+  // A quiescent follower could not tell its leader that it no longer prefers to follow.
   return is_requested && has_same_log && has_no_work && store.recovery.counts_for_quorum() &&
-         election_timer::can_quiesce(self);
+         !store.feed->awaits_key_samples() && election_timer::can_quiesce(self);
 }
 
 // -- Elections
@@ -396,7 +397,11 @@ void serve_or_forward(follower_actor* self, const frame& f, const sender& from) 
   if (try_proxy(*self, f, from)) return;
   // A witness stores no records, and thus cannot serve a read.
   const bool has_records = !self->store().recovery.witness;
-  if (!has_records || !follower_reads::try_enqueue(self, self->state.reads, f, from))
+  const bool is_last_resort = self->store().catch_up.is_caught_up() &&
+                              (self->leader().is_none() || self->state.leader_suspected);
+  const bool may_serve =
+      has_records && (is_last_resort || !self->store().feed->awaits_key_samples());
+  if (!may_serve || !follower_reads::try_enqueue(self, self->state.reads, f, from))
     forward_to_leader(self, f, from);
 }
 

@@ -232,9 +232,9 @@ class leader final : public node_actor {
   }
 
   /// Tells the router the state of this leader. The node's requests stay here (`is_exclusive`),
-  /// unless a move or a degraded disk makes another leader the better choice.
+  /// unless a move or replica_core::is_last_resort() makes another leader the better choice.
   void update_routing() {
-    const bool is_degraded = core_->is_serving() && core_->is_disk_degraded();
+    const bool is_degraded = core_->is_serving() && core_->is_last_resort();
     const auto if_serving = is_degraded ? readiness::DEGRADED : readiness::READY;
     router_->set_local(
         {.incarnation = core_->is_open() ? core_->replication().peers().incarnation() : 0,

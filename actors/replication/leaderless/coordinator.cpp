@@ -121,9 +121,9 @@ class coordinator final : public node_actor, public parent_actor {
                              state_.progress);
 
     // A read with R = 1 needs no peer. But a replica with a full or stalled disk gets no new
-    // entries, so its data would be stale.
+    // entries, so its data would be stale. See replica_core::is_last_resort().
     const bool prefers_local_read =
-        batch.getReadOnly() && levels_for(batch).reads == 1 && !state_.is_disk_degraded;
+        batch.getReadOnly() && levels_for(batch).reads == 1 && !state_.is_last_resort;
     const bool is_local = router_->route(request, batch, from, prefers_local_read);
     if (is_local) admit(request, batch, from);
   }
@@ -155,7 +155,7 @@ class coordinator final : public node_actor, public parent_actor {
     const auto levels = service_levels();
 
     // A slow local disk matters only with W = 1, because other replicas can complete a quorum.
-    if (state_.is_disk_degraded || (levels.writes == 1 && has_slow_disk()))
+    if (state_.is_last_resort || (levels.writes == 1 && has_slow_disk()))
       return readiness::DEGRADED;
 
     // Another replica may reach more peers than this one.

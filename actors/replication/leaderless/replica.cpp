@@ -167,7 +167,7 @@ class replica final : public node_actor {
                                      .serving = can_execute(),
                                      .waiting_reason = waiting_reason_,
                                      .progress = replication.progress(),
-                                     .is_disk_degraded = core_->is_disk_degraded()});
+                                     .is_last_resort = core_->is_last_resort()});
   }
 
   // -- Starting to serve

@@ -59,7 +59,7 @@ struct replica_state {
   bool serving = false;
   std::string waiting_reason = {};  ///< The condition that a starting replica waits for, if any.
   multi_writer::replication_progress progress = {};
-  bool is_disk_degraded = false;  ///< See replica_core::is_disk_degraded().
+  bool is_last_resort = false;  ///< See replica_core::is_last_resort().
 };
 
 struct task_finished {

@@ -390,15 +390,17 @@ void replica_core::tick() {
   events_.on_progress();
   track_catch_up();
 
-  // An idle partition sends its heartbeats less often.
-  quiescent_ = is_serving() && open_->replication.is_quiescent();
+  // An idle partition sends its heartbeats less often. No event tells it of the other partitions'
+  // key samples.
+  quiescent_ =
+      is_serving() && open_->replication.is_quiescent() && !open_->feed.awaits_key_samples();
   const auto interval =
       quiescent_ ? peers.quiescent_interval() : self_.node().timing.leader_heartbeat;
   tick_timer_.restart(self_, interval, [this] { tick(); });
 }
 
 /// Decides whether the disk is stalled, and keeps the result in `missed_vector_`, which
-/// is_disk_degraded() reports. The disk is stalled in three cases:
+/// is_last_resort() reports. The disk is stalled in three cases:
 /// - It is full, because the peers then stop sending their entries.
 /// - A write has waited too long, and much longer than the recent syncs took. The wait is counted
 ///   in heartbeats instead of time, so that a busy event loop is not held against the disk.
@@ -488,9 +490,9 @@ std::string replica_core::catch_up_reason() const {
   return waiting_for_nodes_text(missing, node.name + " has just started and may lack writes");
 }
 
-bool replica_core::is_disk_degraded() const {
+bool replica_core::is_last_resort() const {
   return missed_vector_ || self_.node().disk_space->is_exhausted() ||
-         (open_ && open_->data->log().is_full());
+         (open_ && (open_->data->log().is_full() || open_->feed.awaits_key_samples()));
 }
 
 void replica_core::report_disk_and_metrics() {

@@ -56,10 +56,10 @@ class replica_core {
   bool is_merging() const { return open_ && open_->data->is_merging(); }
   duration time_in_phase() const { return self_.now() - phase_started_at_; }
   bool is_open() const { return open_ != nullptr; }
-  /// Returns true if the disk is full or the log's writes wait for the disk for more than half the
-  /// request timeout, and afterwards until the replica has caught up. Another replica should then
-  /// execute the requests, and hold the service's addresses.
-  bool is_disk_degraded() const;
+  /// Returns true if another replica should execute the requests. That holds if the disk is full or
+  /// the log's writes wait for the disk for more than half the request timeout, and afterwards
+  /// until the replica has caught up. It also holds during change_feed::awaits_key_samples().
+  bool is_last_resort() const;
   /// Describes the state for the operator.
   void fill_status(message::ServiceStatus::Builder status, const routing_facts& routing) const;
   /// Runs a step of an export, or rejects the request unless the replica is serving.

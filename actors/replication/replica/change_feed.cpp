@@ -59,7 +59,10 @@ change_feed::change_feed(node_ptr node, std::string service, partition_id partit
       hook_(std::move(hook)),
       records_(std::move(records)),
       keys_(keys),
-      has_siblings_(std::move(has_siblings)) {}
+      has_siblings_(std::move(has_siblings)) {
+  if (const auto check = node_->key_checks.find(service_); check != node_->key_checks.end())
+    key_samples_ = check->second.samples;
+}
 
 void change_feed::before_change(std::string_view key) {
   if (const auto running = export_.lock()) running->before_change(*records_, key);
@@ -145,8 +148,22 @@ bool change_feed::check_received_keys() {
   const auto next = check_chunk(/*cursor=*/0);
   if (!next) return false;
   key_check_anchor_ = std::make_shared<change_feed*>(this);
+  if (key_samples_) key_samples_->passed.insert(partition_.index);
+  (void)awaits_key_samples();  // A replica that is assigned later must not renew the doubt.
   if (*next != 0) check_keys_from(*next);
   return true;
+}
+
+bool change_feed::awaits_key_samples() const {
+  if (!key_samples_ || key_samples_->is_complete) return false;
+  const auto view = node_->view();
+  for (std::uint32_t i = 0; i < partition_.count; ++i) {
+    const auto* assigned = view->find_assignment(service_, i);
+    const bool is_local = assigned != nullptr && assigned->has_replica(node_->id);
+    if (is_local && !key_samples_->passed.contains(i)) return true;
+  }
+  key_samples_->is_complete = true;
+  return false;
 }
 
 /// Returns the cursor of the next chunk, or nullopt if a key has failed.
@@ -156,7 +173,7 @@ std::optional<std::uint32_t> change_feed::check_chunk(std::uint32_t cursor) {
   scan_budget budget;
   budget.skip_values();
   const auto next = records_->scan(cursor, budget, [&](std::string_view key, std::string_view) {
-    if (problem.empty()) problem = check(partition_, key);
+    if (problem.empty()) problem = check.problem_of(partition_, key);
   });
   if (problem.empty()) return next;
   post(node_->registry->find(data_directory_monitor_key()), key_check_failed{problem});

@@ -61,6 +61,11 @@ class change_feed {
   /// sample because the order is that of the hashes, and the others follow in the background.
   /// @returns false if the sample has failed.
   bool check_received_keys();
+  /// Returns true until check_received_keys() has passed at all local replicas of the service. A
+  /// changed partition_by() may meanwhile look here for a key that another partition stores, so
+  /// another node's replica should execute the requests. If none can, this one must do it, or a
+  /// lost partition would stop the intact ones.
+  bool awaits_key_samples() const;
 
   /// Pins the current records as the content of `snapshot`, and cancels an earlier export. The
   /// export ends when its last owner releases it. Requires that the feed is not suspended.
@@ -92,6 +97,7 @@ class change_feed {
   std::shared_ptr<change_feed*> timer_anchor_;
   /// The same for check_keys_from(). Null until a sample of the keys has passed.
   std::shared_ptr<change_feed*> key_check_anchor_;
+  std::shared_ptr<key_check::progress> key_samples_;  ///< See key_check::samples.
   std::unique_ptr<committed_records> records_;
   exported_keys keys_;
   std::function<bool(std::string_view key)> has_siblings_;

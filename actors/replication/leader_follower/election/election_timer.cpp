@@ -35,8 +35,12 @@ time_point last_sign_of_life(follower_actor* self) {
   return std::max(s.last_contact, self->node().ports.busy_heartbeat->last_busy_at(self->leader()));
 }
 
-/// Returns the extra election delay that lets a live node with a higher priority campaign first.
+/// Returns the extra election delay that lets a live node with a higher priority campaign first, or
+/// any node if this one may still hide records.
 duration priority_delay(follower_actor* self) {
+  const auto& store = self->store();
+  if (store.catch_up.is_caught_up() && store.feed->awaits_key_samples())
+    return 2 * self->node().timing.election_timeout_min;
   return leader_balancer::priority_campaign_delay(*self, [self](node_id node) {
     const auto& s = self->state;
     return node != self->leader() && (!self->group().monitor || s.alive_nodes.contains(node));

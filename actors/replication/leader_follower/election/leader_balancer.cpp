@@ -121,6 +121,7 @@ bool is_eligible_leader(leader_actor* self, node_id node) {
   if (node == self->node().id) return !self->log().is_full();
   const auto* f = self->state.find(node);
   if (f == nullptr || !f->counts_for_quorum() || f->disk.is_full()) return false;
+  if (f->prefers_to_follow) return false;
   const bool has_replied = self->now() - f->contact.last_reply_at() < election_timeout_min(*self);
   return has_replied && f->sync.is_in_sync() && reaches_voter_majority(*self, node);
 }

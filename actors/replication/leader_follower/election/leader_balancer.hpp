@@ -19,10 +19,11 @@
 ///
 /// A service with a single partition moves leadership only for the first two criteria.
 ///
-/// A node is eligible to lead if it is reachable, is in sync and has free disk space. The leader
-/// starts a transfer only after the preferred node has stayed eligible for a while, so a flapping
-/// node causes no transfers. Transfers of different partitions are staggered. A leader chosen by an
-/// operator is moved only for the first criterion.
+/// A node is eligible to lead if it is reachable, is in sync, has free disk space, and has checked
+/// its partition_by() (change_feed::awaits_key_samples()). The leader starts a transfer only after
+/// the preferred node has stayed eligible for a while, so a flapping node causes no transfers.
+/// Transfers of different partitions are staggered. A leader chosen by an operator is moved only
+/// for the first criterion.
 ///
 /// Each attempt to transfer blocks requests for up to one election timeout. The delay before the
 /// next attempt therefore doubles after a failure. Without this backoff, a node that cannot take

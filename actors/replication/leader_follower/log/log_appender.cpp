@@ -20,6 +20,7 @@ void fill_replica_state(follower_actor* self, message::AppendReply::Builder repl
   const duration vote_expiry = 2 * self->node().timing.election_timeout_min;
   reply.setBacklogged(self->store().backlog->is_refusing());
   reply.setWantsSnapshotTurn(self->store().snapshots && self->store().snapshots->wants_turn());
+  reply.setPrefersToFollow(self->store().feed->awaits_key_samples());
 
   // The leader needs these to notice a lost disk, and to decide on a readmission.
   reply.setDiskId(recovery.disk_id);

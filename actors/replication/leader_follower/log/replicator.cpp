@@ -425,6 +425,7 @@ reply_effect handle_append_reply(leader_actor* self, message::AppendReply::Reade
   const log_index match{reply.getMatch()};
   follower->progress.set_backlogged(reply.getBacklogged());
   follower->wants_snapshot_turn = reply.getWantsSnapshotTurn();
+  follower->prefers_to_follow = reply.getPrefersToFollow();
   if (reply.getRejected()) {
     follower->progress.on_rejected({reply.getRejectHint()}, reply.getDiskFull());
   } else if (match <= self->log().last_index()) {

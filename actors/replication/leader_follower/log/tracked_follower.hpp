@@ -151,6 +151,7 @@ struct tracked_follower {
   /// Set while the follower is a learner that a move adds.
   std::optional<budgeted_copy> copy = {};
   bool wants_snapshot_turn = false;  ///< See message::AppendReply.
+  bool prefers_to_follow = false;    ///< See message::AppendReply.
 
   bool is_voter() const { return membership == follower_membership::voter; }
   bool is_removed() const { return membership >= follower_membership::removed; }

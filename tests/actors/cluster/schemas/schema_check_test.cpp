@@ -445,9 +445,11 @@ TEST_F(SchemaCheck, AnAcceptedChangeStopsNoRunningNode) {
   EXPECT_THAT(run("a", shop<OldItem>("1")), HasSubstr("from UInt32 to UInt8"));
 }
 
+int queries_without_state = 0;
+
 /// Stores a state for the amount 1, erases it for 0, and otherwise sets only a timer.
 struct basket : us::entity<Balance> {
-  using requests = us::list<Pay<OldOptions>>;
+  using requests = us::list<Pay<OldOptions>, Balance>;
   using messages = us::list<OldItem>;
   static constexpr bool tolerates_repeats = true;
 
@@ -459,6 +461,7 @@ struct basket : us::entity<Balance> {
     else
       timer<OldItem>(24h);
   }
+  void on(Balance::Reader) const { queries_without_state += read().getValue() == 0 ? 1 : 0; }
   void on(OldItem::Reader) {}
 };
 
@@ -563,6 +566,43 @@ struct filler : us::entity<Balance> {
     for (int i = 0; i < 4000; ++i) rows<Balance>().append().setValue(1);
   }
 };
+
+// The partition in which the new function looks for the cart is empty, and so arrives first.
+TEST_P(ChangedPartitioningOnAnEmptyDisk, HidesNoRecordWhileItsPartitionArrives) {
+  const us::cluster_options options{.nodes = 3, .partitions = 2, .replication = GetParam()};
+  us::simulated_cluster cluster{options, basket_app(false)};
+  cluster.allow_failure("partition_by()");
+  ASSERT_TRUE(cluster.wait_for_leader());
+  const auto key_in_large_partition = [](std::string key) {
+    while (us::partition_of(key, 2) == us::partition_of("cart", 2)) key += 'x';
+    return key;
+  };
+  const us::ref<basket> cart{key_in_large_partition("cart/")};
+  const auto fill = [](auto out) { out.setAmount(1); };
+  ASSERT_TRUE(cluster.client_at("a").call<Pay<OldOptions>>(cart, fill).wait().done());
+  for (int i = 0; i < 600; ++i) {
+    const us::ref<basket> other{key_in_large_partition(std::string(200, 'k') + std::to_string(i))};
+    ASSERT_TRUE(cluster.client_at("a").call<Pay<OldOptions>>(other, fill).wait().done());
+  }
+  cluster.advance(1s);
+
+  for (const auto* source : {"a", "b"})
+    cluster.world().network().rules_for(source, "c").bytes_per_second = 1u << 20;
+  auto& node = cluster.node("c");
+  const auto config = us::simulated_config("shop", options);
+  node.set_next_program(us::make_program(basket_app(true), config));
+  node.upgrade();
+  node.restart_empty();
+  queries_without_state = 0;
+  const us::submit_options local{.reads = {.mode = us::read_policy::kind::local}};
+  for (int i = 0; i < 3000 && node.running(); ++i) {
+    (void)cluster.client_at("c").call<Balance>(
+        cart, [](auto) {}, local);
+    cluster.advance(5ms);
+  }
+  EXPECT_FALSE(node.running());
+  EXPECT_EQ(queries_without_state, 0);
+}
 
 TEST(ChangedPartitioningOfOneKeyAmongMany, EndsANodeWithAnEmptyDisk) {
   const auto program = [](bool groups_carts) {

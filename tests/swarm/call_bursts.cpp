@@ -67,13 +67,16 @@ void start_call_bursts(deployment& cluster, sim::random_stream& random) {
     receivers.insert(receivers.end(), 2, "tally");
   const auto from = one_of(random, callers);
   const auto receiver = one_of(random, receivers);
-  const auto host = receiver == "worker" ? one_of(random, cluster.members()) : "";
+  // Calls within a node pass only inboxes, and a long burst outlasts the other actors' turns.
+  const bool is_local = receiver == "worker" && random.bernoulli(0.3);
+  const auto other = receiver == "worker" ? one_of(random, cluster.members()) : "";
+  const auto host = is_local ? from : other;
   const auto& timing = cluster.config().timing;
   auto& calls = cluster.actors.burst_calls;
   duration delay{};
   for (auto bursts = random.between(1, 6); bursts > 0; --bursts) {
     const auto first = calls.size();
-    for (auto count = random.between(1, 6); count > 0; --count)
+    for (auto count = random.between(1, is_local ? 24 : 6); count > 0; --count)
       calls.push_back({.id = calls.size(),
                        .burst = first,
                        .receiver = receiver,

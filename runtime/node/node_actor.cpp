@@ -51,19 +51,6 @@ void node_actor::after_poll(std::function<void()> f) {
   post_after_poll(*node_->ports.loop, handle(), task{[this, f = std::move(f)] { defer(f); }});
 }
 
-void node_actor::run_without_message(kj::FunctionParam<void()> work) {
-  if (has_ended_) return;
-  try {
-    intercept([&] { work(); });
-  } catch (...) {
-    // CAF ends an actor only in a handler. The state may be half changed, so no other message may
-    // come first, which only a kill ensures.
-    (void)on_exception(std::current_exception());
-    has_ended_ = true;
-    kill_now(handle());
-  }
-}
-
 void node_actor::fail(std::string reason) {
   quit(caf::make_error(caf::sec::runtime_error, std::move(reason)));
 }
@@ -104,7 +91,7 @@ void node_actor::set_stop_handler(std::function<void()> f) {
 }
 
 void node_actor::on_exit() {
-  has_ended_ = true;
+  guest_phase_ = guest_phase::ending;
   // An actor with pending requests is still registered, so handle() is safe to call.
   for (const auto& each : std::exchange(requests_, {}))
     node_->registry->remove(each.first, handle());

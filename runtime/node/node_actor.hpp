@@ -94,12 +94,13 @@ class node_actor : public loop_actor {
   /// Runs `f()` in this actor once the event loop has served all sockets of its current or next
   /// poll, unless the actor has terminated by then. Use this function to process what the callbacks
   /// of many sockets have collected. It is much cheaper than waking the actor by a message, but has
-  /// no order relative to the mailbox, and `f` must not call quit(), fail() or become().
+  /// no order relative to the mailbox.
   template <class F>
   void in_next_round(F f) {
     if (node_->ports.loop == nullptr) return defer(std::move(f));
-    call_on_loop(*node_->ports.loop,
-                 [this, alive = handle(), f = std::move(f)] { run_without_message([&] { f(); }); });
+    call_on_loop(*node_->ports.loop, [this, alive = handle(), f = std::move(f)] {
+      if (!will_end()) run_as_message([&] { f(); });
+    });
   }
 
   /// Runs `f()` in this actor after the node has polled its sockets once more and this actor has
@@ -158,9 +159,10 @@ class node_actor : public loop_actor {
   void quit(caf::error reason = {});
 
   /// Runs `handle_message()` like the handler of a message, but at once. Call on the event loop,
-  /// from another actor, and only unless will_end().
+  /// outside this actor's handlers, and only unless will_end(). It must not call become().
   void run_as_message(kj::FunctionParam<void()> handle_message);
-  /// Returns true if such a handler has thrown or quit. No further handler of this actor runs.
+  /// Returns true if such a handler has thrown or quit, or if the actor has ended. No further
+  /// handler of this actor runs.
   bool will_end() const { return guest_phase_ == guest_phase::ending; }
 
   /// @internal Like node_context::inspect_backlog(), until this actor terminates.
@@ -208,12 +210,11 @@ class node_actor : public loop_actor {
     std::function<void(const result<frame>&)> on_reply;
   };
 
-  /// Whether the actor runs as the guest of another actor, in run_as_message().
+  /// The actor is a *guest* of other code while it runs in run_as_message().
   enum class guest_phase { none, running, ending };
 
   void end_in_next_message(const std::function<void()>& end);
   caf::error on_exception(const std::exception_ptr& thrown);
-  void run_without_message(kj::FunctionParam<void()> work);
   /// Returns the reference by which timers keep this actor alive, but only until it terminates.
   std::shared_ptr<caf::actor> timer_anchor();
   void receive(const frame& f, const dispatch_table& table,
@@ -232,7 +233,6 @@ class node_actor : public loop_actor {
   actor_key last_reply_key_;
   std::weak_ptr<caf::actor> timer_anchor_;
   std::vector<backlog_registration> backlogs_;
-  bool has_ended_ = false;  ///< True after on_exit(), or after a failure that a kill will follow.
 };
 
 /// Records in the node's metrics and log that the frame `f` was dropped. `reason` is a short

@@ -38,6 +38,12 @@ class file {
   /// is not durable before sync(). After an error, such as disk_full, a part of the data may have
   /// been written.
   virtual status write_at(std::uint64_t offset, std::span<const std::byte> bytes) = 0;
+  /// Like write_at(), for a file that was preallocated with `capacity` bytes and is filled from its
+  /// start. May overwrite the space behind `bytes` with zeros, if that makes the write cheaper.
+  virtual status write_tail(std::uint64_t offset, std::span<const std::byte> bytes,
+                            std::uint64_t /*capacity*/) {
+    return write_at(offset, bytes);
+  }
   /// Makes the written data and the file size durable. After a failed sync, the caller must stop
   /// using the file, because the data may be lost even if a later sync succeeds.
   virtual status sync() = 0;

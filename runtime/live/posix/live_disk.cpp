@@ -5,12 +5,14 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <array>
 #include <fcntl.h>
 #include <filesystem>
 #include <fstream>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #include <system_error>
 #include <unistd.h>
 #include <utility>
@@ -18,6 +20,13 @@
 namespace understudy {
 
 namespace {
+
+/// The default block size of ext4, XFS and Btrfs.
+constexpr std::size_t file_block_bytes = 4096;
+
+iovec io_vector_of(std::span<const std::byte> bytes) {
+  return {const_cast<std::byte*>(bytes.data()), bytes.size()};
+}
 
 /// An open file. Each call repeats an interrupted or partial system call.
 class live_file final : public file {
@@ -50,10 +59,34 @@ class live_file final : public file {
       if (count == 0) return posix_failure("write", path_, EIO);  // A retry would never end.
       written += static_cast<std::size_t>(count);
     }
-
-    const std::lock_guard lock{syncs_.activity->mutex};
-    syncs_.activity->sum.written_bytes += written;
+    count_written(written);
     return done{};
+  }
+
+  // Before it changes a part of a block that is not cached, the kernel reads that block from the
+  // disk. Preallocated space soon leaves the cache, so a commit would wait for a read of zeros.
+  // The first write to a block therefore fills the whole block.
+  status write_tail(std::uint64_t offset, std::span<const std::byte> bytes,
+                    std::uint64_t capacity) override {
+    const auto end = offset + bytes.size();
+    const auto used_bytes = static_cast<std::size_t>(end % file_block_bytes);
+    const bool starts_block = used_bytes != 0 && used_bytes <= bytes.size();
+    // The padding stays clear of the file's end, or it could hide that the file has been cut.
+    const bool has_room = end + file_block_bytes <= capacity;
+    if (!starts_block || !has_room) return write_at(offset, bytes);
+
+    static constexpr std::array<std::byte, file_block_bytes> zeros{};
+    const std::array parts{io_vector_of(bytes), io_vector_of(std::span{zeros}.subspan(used_bytes))};
+    const auto count = retry_interrupted([&] {
+      return ::pwritev(handle_.get(), parts.data(), static_cast<int>(parts.size()),
+                       static_cast<off_t>(offset));
+    });
+    if (count < 0) return posix_failure("write", path_, errno);
+
+    const auto written = std::min(static_cast<std::size_t>(count), bytes.size());
+    count_written(written);
+    if (written == bytes.size()) return done{};
+    return write_at(offset + written, bytes.subspan(written));
   }
 
   // A failed fdatasync() is never retried: the kernel drops the dirty pages, so a second call would
@@ -103,6 +136,11 @@ class live_file final : public file {
   }
 
  private:
+  void count_written(std::size_t bytes) const {
+    const std::lock_guard lock{syncs_.activity->mutex};
+    syncs_.activity->sum.written_bytes += bytes;
+  }
+
   owned_socket handle_;
   std::string path_;
   live_disk::sync_metrics syncs_;

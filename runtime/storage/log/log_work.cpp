@@ -123,7 +123,7 @@ status group_write::write(bool syncs_target) {
 
   auto position = offset;
   for (const auto slice : slices_) {
-    auto written = target->write_at(position, slice);
+    auto written = target->write_tail(position, slice, capacity);
     if (!written) return written;
     position += slice.size();
   }

@@ -104,7 +104,8 @@ status redo_file::append(std::string_view batch) {
   buffer_.resize(log_record_bytes(batch.size()));
   encode_record(record, {.seed = file_.seed, .offset = end_, .group_offset = end_}, buffer_.data());
 
-  if (auto written = file_.handle->write_at(end_, buffer_); !written) return written;
+  if (auto written = file_.handle->write_tail(end_, buffer_, file_.capacity); !written)
+    return written;
   end_ += redo_record_stride(batch.size());
 
   // The watermark follows the sync, so that it never names a batch that could still be torn.

@@ -7,7 +7,7 @@
 //
 //     CALL FAULT PART [after=N] [times=N] [at=OFFSET]
 //
-//     CALL   sync (fsync, fdatasync), write (write, pwrite), read (pread),
+//     CALL   sync (fsync, fdatasync), write (write, pwrite, pwritev), read (pread),
 //            reserve (fallocate, posix_fallocate), truncate (ftruncate)
 //     FAULT  EIO, ENOSPC  fails with this error and has no effect
 //            EDQUOT       likewise
@@ -39,6 +39,7 @@
 #include <sstream>
 #include <string>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 #include <vector>
 
@@ -205,6 +206,13 @@ ssize_t pwrite(int fd, const void* from, std::size_t size, off_t at) {
   return write_with_fault(*injected, from, size, [fd, at](const void* part, std::size_t n) {
     return real(fd, part, n, at);
   });
+}
+
+ssize_t pwritev(int fd, const iovec* parts, int count, off_t at) {
+  std::string joined;
+  for (int i = 0; i < count; ++i)
+    joined.append(static_cast<const char*>(parts[i].iov_base), parts[i].iov_len);
+  return pwrite(fd, joined.data(), joined.size(), at);
 }
 
 ssize_t pread(int fd, void* to, std::size_t size, off_t at) {

@@ -1,6 +1,6 @@
 // A *lane* is a queue of work items with one thread, a `worker`. After a work item has run, its
 // *completion* is posted to the actor that has submitted it. The ways to run an item:
-// - run() queues it on a lane.
+// - run() queues it on a lane. run_after_poll() does the same, but wakes the thread later.
 // - run_steps() runs a long item step by step at idle priority. It moves to the fallback worker if
 //   it gets too little CPU time.
 // - run_blocking() and run_job() use detached threads, because application code may never return.
@@ -10,6 +10,7 @@
 
 #include "runtime/live/live_executor.hpp"
 
+#include "runtime/caf/call_on_loop.hpp"
 #include "runtime/caf/post.hpp"
 #include "runtime/core/config/program_state.hpp"
 #include "runtime/live/memory/allocator.hpp"
@@ -60,13 +61,12 @@ struct work_queue {
     std::lock_guard lock{mutex};
     return !running && !closed && items.empty();
   }
-  void push(queued_item next) {
-    {
-      std::lock_guard lock{mutex};
-      if (closed) return;
-      items.push_back(std::move(next));
-    }
-    changed.notify_one();
+  /// Returns true if the caller must notify `changed`, because the thread may be waiting.
+  [[nodiscard]] bool push(queued_item next) {
+    std::lock_guard lock{mutex};
+    if (closed) return false;
+    items.push_back(std::move(next));
+    return !running;
   }
   void close() {
     {
@@ -206,7 +206,17 @@ class live_executor::worker {
     // A thread cannot join itself. In all other cases, the destructor of std::jthread joins.
     if (thread_.get_id() == std::this_thread::get_id()) thread_.detach();
   }
-  void push(queued_item next) { queue_->push(std::move(next)); }
+  void push(queued_item next) {
+    if (queue_->push(std::move(next))) queue_->changed.notify_one();
+  }
+  /// A function that is posted to the loop runs after the next poll, but before the actors which
+  /// that poll wakes. Only a second function follows them.
+  void push_after_poll(queued_item next, actor_loop& loop) {
+    if (!queue_->push(std::move(next))) return;
+    call_on_loop(loop, [&loop, queue = queue_] {
+      call_on_loop(loop, [queue] { queue->changed.notify_one(); });
+    });
+  }
   void set_name(const std::string& name) {
     (void)::pthread_setname_np(thread_.native_handle(), name.c_str());
   }
@@ -354,6 +364,10 @@ void live_executor::run(lane target_lane, std::function<void()> item, caf::actor
                         task on_done) {
   workers_[static_cast<std::size_t>(target_lane)]->push(
       {std::move(item), std::move(receiver), std::move(on_done)});
+}
+
+void live_executor::run_after_poll(lane target_lane, std::function<void()> item, actor_loop& loop) {
+  workers_[static_cast<std::size_t>(target_lane)]->push_after_poll({std::move(item), {}, {}}, loop);
 }
 
 void live_executor::run_steps(std::function<bool()> step, caf::actor receiver, task on_done) {

@@ -42,6 +42,8 @@ class live_executor final : public executor {
 
   void run(lane target_lane, std::function<void()> item, caf::actor receiver,
            task on_done) override;
+  /// Puts off waking the lane's thread. A later run() on that lane wakes it at once.
+  void run_after_poll(lane target_lane, std::function<void()> item, actor_loop& loop) override;
   void run_steps(std::function<bool()> step, caf::actor receiver, task on_done) override;
   /// Runs `item` on the calling thread if all lanes except lane::idle are empty,
   /// because a thread handoff costs more than a short write. Otherwise queues the work item,

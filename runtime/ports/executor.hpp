@@ -4,6 +4,7 @@
 /// of the simulated disk.
 
 #include "runtime/caf/task.hpp"
+#include "runtime/caf/version.hpp"
 #include "runtime/core/time.hpp"
 
 #include <caf/actor.hpp>
@@ -55,6 +56,12 @@ class executor {
   /// before the work item runs.
   virtual void run(lane target_lane, std::function<void()> item, caf::actor receiver,
                    task on_done) = 0;
+  /// Like run(), for a work item that serves more actors the later it starts. An idle lane may wait
+  /// until `loop` has run the actors that are ready, and those that its next poll wakes. The item
+  /// takes its place in the lane at once, and reports its completion itself.
+  virtual void run_after_poll(lane target_lane, std::function<void()> item, actor_loop& /*loop*/) {
+    run(target_lane, std::move(item), {}, {});
+  }
   /// Runs a long work item at low priority by calling `step` until `step` returns false, and then
   /// runs `on_done` in the context of `receiver`. Each step should take a few milliseconds. If the
   /// machine has no spare CPU time, the remaining steps run at normal priority.

@@ -43,13 +43,21 @@ void redo_log::submit(std::shared_ptr<group_write> item, caf::actor owner, task 
     return;
   }
 
-  // The executor notifies the owner of the first write, and run_batch() notifies the other owners.
   auto batch = std::make_shared<write_batch>();
-  batch->push_back({std::move(item), {}, {}});
   open_batch_ = batch;
-  executor_->run(
-      lane::log, [self = shared_from_this(), batch = std::move(batch)] { self->run_batch(*batch); },
-      std::move(owner), std::move(on_done));
+  std::function<void()> run = [self = shared_from_this(), batch] { self->run_batch(*batch); };
+
+  // One frame after another brings entries for different logs. If the first entry started the sync,
+  // the others would wait for a second one.
+  if (lingering_batches_ > 0 && loop_ != nullptr) {
+    batch->push_back({std::move(item), std::move(owner), std::move(on_done)});
+    executor_->run_after_poll(lane::log, std::move(run), *loop_);
+    return;
+  }
+
+  // The write is likely to stay alone, so the executor can notify its owner.
+  batch->push_back({std::move(item), {}, {}});
+  executor_->run(lane::log, std::move(run), std::move(owner), std::move(on_done));
 }
 
 void redo_log::run_batch(write_batch& batch) {
@@ -57,6 +65,7 @@ void redo_log::run_batch(write_batch& batch) {
   {
     const std::lock_guard lock{batch_mutex_};
     open_batch_.reset();
+    lingering_batches_ = std::max(lingering_batches_, batch.size()) - 1;
   }
   try {
     write_together(batch);
@@ -65,8 +74,8 @@ void redo_log::run_batch(write_batch& batch) {
       write.item->outcome = failure{errc::io_failed, "out of memory for the redo log"};
   }
 
-  // The executor notifies the owner of the first write.
-  batch.erase(batch.begin());
+  const bool is_notified_by_executor = !batch.front().owner;
+  if (is_notified_by_executor) batch.erase(batch.begin());
   if (!batch.empty()) notify_owners(std::move(batch));
 }
 
@@ -166,10 +175,11 @@ void redo_log::forget_previous_segment(const group_write& item) {
 /// and their frames to one peer leave with one system call.
 void redo_log::notify_owners(write_batch finished) const {
   for (auto& write : finished) write.item.reset();
+  const bool has_one_owner = finished.size() == 1;
   auto notify = [time = clock_, writes = std::move(finished)] {
     for (const auto& write : writes) time->after(duration{0}, write.owner, write.on_done);
   };
-  if (loop_ == nullptr)
+  if (loop_ == nullptr || has_one_owner)
     notify();
   else
     call_on_loop(*loop_, std::move(notify));

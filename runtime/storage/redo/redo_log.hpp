@@ -7,6 +7,9 @@
 /// redo log. A write that waits alone, or a large write, syncs its own segment instead. Logs read
 /// only their segments. The redo log is read only by replay (redo_replay.hpp).
 ///
+/// While several logs are busy, the work item *lingers*: it starts only after the event loop has
+/// polled once more, so that the writes which are about to follow share its sync.
+///
 /// The redo log consists of two files. When one file is full, appends continue in the other file,
 /// and a *checkpoint* on lane::sync syncs the segments that the full file refers to and empties the
 /// file. A checkpoint also follows the closing of a log, and precedes the opening of a log. The
@@ -109,11 +112,14 @@ class redo_log : public std::enable_shared_from_this<redo_log> {
   actor_loop* const loop_;
   const std::uint64_t file_bytes_;
 
-  /// Guards open_batch_ and that batch's elements. Never held during I/O.
+  /// Guards the next two members, and the elements of the open batch. Never held during I/O.
   std::mutex batch_mutex_;
   /// The writes whose work item has not started. The work item owns the writes, so that a dropped
   /// work item releases the owners.
   std::weak_ptr<write_batch> open_batch_;
+  /// How many of the next batches linger: as many as a recent batch had writes besides its first.
+  /// Writes that come one at a time thus never wait.
+  std::size_t lingering_batches_ = 0;
 
   /// Serializes the creation of the files, checkpoints and replays. Locked before write_mutex_.
   std::mutex maintenance_mutex_;

@@ -1,5 +1,6 @@
 // Tests the live executor on real threads: work item order within a lane, inline execution,
 // scheduling on the idle lane, and the pool for blocking work.
+#include "runtime/caf/call_on_loop.hpp"
 #include "runtime/live/live_executor.hpp"
 
 #include <gtest/gtest.h>
@@ -58,6 +59,31 @@ TEST(LiveExecutor, RunsTheWorkItemsOfALaneInOrder) {
   }
   ASSERT_EQ(ran.size(), 1000u);
   EXPECT_TRUE(std::is_sorted(ran.begin(), ran.end()));
+}
+
+TEST(LiveExecutor, AnItemForAfterThePollKeepsItsPlaceAndWakesItsLane) {
+  loop_system system{0, nullptr};
+  auto& loop = *system.loop();
+  std::vector<int> ran;
+  std::promise<void> second_ran;
+  std::promise<void> third_ran;
+  live_executor items;
+  items.run_after_poll(
+      lane::log, [&] { ran.push_back(1); }, loop);
+  items.run(lane::log, [&] { ran.push_back(2); }, {}, {});
+  items.run(lane::log, [&] { second_ran.set_value(); }, {}, {});
+  second_ran.get_future().wait();
+  EXPECT_EQ(ran, (std::vector{1, 2}));
+
+  // Nothing else wakes this lane.
+  std::latch queued{1};
+  call_on_loop(loop, [&] {
+    items.run_after_poll(
+        lane::sync, [&] { third_ran.set_value(); }, loop);
+    queued.count_down();
+  });
+  queued.wait();
+  third_ran.get_future().wait();
 }
 
 TEST(LiveExecutor, RunsOneLaneWhileAnotherIsBlocked) {

@@ -24,7 +24,12 @@ class manual_executor final : public executor {
   void run(lane where, std::function<void()> item, caf::actor receiver, task then) override {
     lanes_[static_cast<std::size_t>(where)].push_back({std::move(item), std::move(receiver), then});
   }
+  void run_after_poll(lane where, std::function<void()> item, actor_loop& loop) override {
+    ++items_after_poll_;
+    executor::run_after_poll(where, std::move(item), loop);
+  }
 
+  std::size_t items_after_poll() const { return items_after_poll_; }
   std::size_t waiting(lane where) const { return lanes_[static_cast<std::size_t>(where)].size(); }
   std::size_t pending_completions() const { return completions_.size(); }
   std::size_t items_done() const { return items_done_; }
@@ -75,6 +80,7 @@ class manual_executor final : public executor {
   std::deque<queued> completions_;
   std::set<caf::actor_id> dead_;
   std::size_t items_done_ = 0;
+  std::size_t items_after_poll_ = 0;
 };
 
 class log_clock final : public clock {

@@ -144,6 +144,7 @@ class node_with_redo_log {
   std::shared_ptr<recorded_events> events = std::make_shared<recorded_events>();
   log_options options{.segment_bytes = 8192, .cache_bytes = 1024};
   std::deque<modelled_log> logs;
+  actor_loop* loop = nullptr;  ///< Takes effect at the next kill().
 
  private:
   void boot() {
@@ -155,6 +156,7 @@ class node_with_redo_log {
     used.disk = disk;
     used.executor = items;
     used.log = events;
+    used.loop = loop;
     // Each of the two files holds 15 small batches.
     options.redo =
         std::make_shared<redo_log>(used, redo_options{.bytes = 16384, .saved_syncs_min = 1});
@@ -214,6 +216,24 @@ TEST_F(RedoLog, SingleAndLargeWritesSyncTheirOwnSegments) {
   append(logs[2]);
   EXPECT_EQ(syncs_of([this] { run(); }), 3u) << "a segment, the redo file, and its watermark";
   EXPECT_EQ(redo_writes(), 2u);
+}
+
+TEST_F(RedoLog, OnlyAWriteThatFollowsASharedBatchLingers) {
+  loop_system system{0, nullptr};
+  loop = system.loop();
+  kill();
+  ASSERT_TRUE(open_all());
+  run();
+  const auto write = [this](std::size_t log_count) {
+    for (std::size_t i = 0; i < log_count; ++i) append(logs[i]);
+    run();
+    for (const auto& each : logs) EXPECT_EQ(each.durable, each.entries.size());
+    return items->items_after_poll();
+  };
+  EXPECT_EQ(write(1), 0u);
+  EXPECT_EQ(write(2), 0u);
+  EXPECT_EQ(write(1), 1u);
+  EXPECT_EQ(write(1), 1u);
 }
 
 TEST_F(RedoLog, OneLogCreatesNoRedoLog) {

@@ -85,19 +85,14 @@ void send_queue::close() {
 }
 
 void send_queue::drain_into(frame_stager& stager) {
-  // Hold the lock only for the swap, because any thread may be waiting in push().
-  std::deque<frame> queued;
-  std::deque<frame> urgent;
-  {
-    std::lock_guard lock{mutex_};
-    queued.swap(queued_);
-    urgent.swap(urgent_);
-  }
-  for (auto& each : queued) stager.add(std::move(each));
+  std::lock_guard lock{mutex_};
+  for (auto& each : queued_) stager.add(std::move(each));
+  queued_.clear();
 
   // Each urgent frame goes to the front, so adding them in reverse keeps their order.
-  std::for_each(urgent.rbegin(), urgent.rend(),
+  std::for_each(urgent_.rbegin(), urgent_.rend(),
                 [&stager](frame& each) { stager.add_urgent(std::move(each)); });
+  urgent_.clear();
 }
 
 void send_queue::on_written(std::size_t bytes) {

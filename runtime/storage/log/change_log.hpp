@@ -68,6 +68,9 @@ struct log_entry {
   entry_bytes bytes;
   /// If true, append() syncs the entry and all earlier ones despite log_options::sync_interval.
   bool needs_sync = false;
+  /// True if `bytes` are known to be a well-formed message in one segment, without far pointers.
+  /// Its readers then need no bounds checks. The log neither sets nor stores this flag.
+  bool is_flat = false;
 };
 
 /// Raft's currentTerm and votedFor. The vote must survive a restart, so that a replica never votes

@@ -5,6 +5,7 @@
 
 #include <understudy/record.hpp>
 
+#include "messages/flat_copy.hpp"
 #include "messages/frame.hpp"
 #include "messages/text.hpp"
 #include "messages/well_formed.hpp"
@@ -224,6 +225,22 @@ void encode_changes(capnp::List<message::Change>::Builder list, const std::deque
   }
 }
 
+/// The table in front of a message that has one segment.
+struct segment_table {
+  std::uint32_t further_segments;
+  std::uint32_t segment_words;
+};
+constexpr std::size_t table_words = sizeof(segment_table) / sizeof(capnp::word);
+
+/// Returns true if no pointer of the serialized `message` needs a table of segments.
+bool is_flat_message(kj::ArrayPtr<const capnp::word> message) {
+  segment_table table{};
+  std::memcpy(&table, message.begin(), sizeof table);
+  const auto segment = message.slice(table_words, message.size());
+  if (table.further_segments != 0 || table.segment_words != segment.size()) return false;
+  return is_flat_segment(segment);
+}
+
 /// A message builder that writes an entry directly into the buffer that is sent and stored.
 ///
 /// A serialized Cap'n Proto message is a table of its segments, followed by the segments. The table
@@ -256,13 +273,6 @@ class entry_builder final : public capnp::MessageBuilder {
   }
 
  private:
-  /// The table in front of a message that has one segment.
-  struct segment_table {
-    std::uint32_t further_segments;
-    std::uint32_t segment_words;
-  };
-  static constexpr std::size_t table_words = sizeof(segment_table) / sizeof(capnp::word);
-
   static std::shared_ptr<capnp::word[]> allocate_words(std::size_t count) {
     return std::make_unique_for_overwrite<capnp::word[]>(count);
   }
@@ -317,14 +327,22 @@ log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_con
   if (!content.marks.empty())
     encode_durable_marks(root.initDurableMarks(static_cast<unsigned>(content.marks.size())),
                          content.marks);
-  return {index, epoch, message.finish()};
+  const bool is_flat = message.getSegmentsForOutput().size() == 1;
+  return {.index = index, .epoch = epoch, .bytes = message.finish(), .is_flat = is_flat};
 }
 
 // -- Decoding
 
-entry_reader::entry_reader(const log_entry& entry)
-    : bytes_(entry.bytes),
-      reader_(as_words(*bytes_), reader_options(bytes_->size() / sizeof(capnp::word))) {}
+entry_reader::entry_reader(const log_entry& entry) : bytes_(entry.bytes) {
+  if (entry.is_flat) return;
+  const auto words = as_words(*bytes_);
+  checked_.emplace(words, reader_options(words.size()));
+}
+
+message::LogEntry::Reader entry_reader::get() {
+  if (checked_) return checked_->getRoot<message::LogEntry>();
+  return capnp::readMessageUnchecked<message::LogEntry>(as_words(*bytes_).begin() + table_words);
+}
 
 std::int64_t created_ms_of(const log_entry& entry) {
   return entry_reader{entry}.get().getCreatedMillis();
@@ -416,8 +434,10 @@ std::optional<log_entry> decode_entry(capnp::Data::Reader bytes, const frame& fr
     entry.bytes = std::make_shared<const std::string>(text_of(bytes));
 
   // A malformed entry in the log would end the replica again after each restart.
-  if (!is_well_formed(capnp::Schema::from<message::LogEntry>(), as_words(*entry.bytes)))
-    return std::nullopt;
+  const auto words = as_words(*entry.bytes);
+  if (!is_well_formed(capnp::Schema::from<message::LogEntry>(), words)) return std::nullopt;
+  entry.is_flat = is_flat_message(words);
+
   entry_reader opened{entry};
   auto root = opened.get();
   if (root.getIndex() == 0) return std::nullopt;

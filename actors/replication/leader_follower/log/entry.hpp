@@ -81,11 +81,11 @@ log_entry encode_entry(log_index index, understudy::epoch epoch, const entry_con
 class entry_reader {
  public:
   explicit entry_reader(const log_entry& entry);
-  message::LogEntry::Reader get() { return reader_.getRoot<message::LogEntry>(); }
+  message::LogEntry::Reader get();
 
  private:
   entry_bytes bytes_;
-  capnp::FlatArrayMessageReader reader_;
+  std::optional<capnp::FlatArrayMessageReader> checked_;  ///< Empty for a flat entry.
 };
 
 /// Returns when the log entry was created, in milliseconds on the Raft group's replicated clock.

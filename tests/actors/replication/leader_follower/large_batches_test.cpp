@@ -237,6 +237,41 @@ TEST(LargeEntries, ReferenceReceivedFrameWithoutCopying) {
   EXPECT_EQ(*taken->bytes, *sent.bytes);
 }
 
+/// Returns the entry that a follower makes of `bytes`.
+std::optional<log_entry> receive_entry(std::string_view bytes) {
+  const auto f = make_frame<message::AppendRequest>(
+      {}, [&](auto request) { request.initEntries(1).set(0, data_of(bytes)); });
+  opened_frame opened{f};
+  return decode_entry(opened.body<message::AppendRequest>().getEntries()[0], f);
+}
+
+TEST(LargeEntries, AreReadWithChecksUnlikeFlatOnes) {
+  for (const std::size_t words : {10u, 40'000u}) {
+    entry_content content;
+    content.changes.push_back({change_kind::put, "x", large_record(words)});
+    const auto sent = encode_entry({9}, {3}, content);
+    const auto taken = receive_entry(*sent.bytes);
+    ASSERT_TRUE(taken);
+    for (const auto& each : {sent, *taken}) {
+      EXPECT_EQ(each.is_flat, words == 10);
+      EXPECT_EQ(effects_of(each).changes.at(0).value, content.changes[0].value);
+    }
+  }
+}
+
+// Only a reader with checks can follow a far pointer, even one that stays in its segment.
+TEST(Entries, WithAFarPointerAreNotFlat) {
+  const std::array<std::uint64_t, 4> words{
+      std::uint64_t{3} << 32,  // One segment of three words.
+      1 << 3 | 2,              // A far pointer to the next word,
+      std::uint64_t{1} << 32,  // which points to a struct with one word:
+      9};                      // the index.
+  const auto taken = receive_entry({reinterpret_cast<const char*>(words.data()), sizeof words});
+  ASSERT_TRUE(taken);
+  EXPECT_FALSE(taken->is_flat);
+  EXPECT_EQ(taken->index, log_index{9});
+}
+
 // The first reply shares the stored value, and waits until the write has replaced that value.
 TEST(Replies, KeepALargeValueThatALaterWriteReplaces) {
   using namespace std::chrono_literals;

@@ -228,14 +228,22 @@ bool snapshot_manager::reserve_space(bool has_records) {
   return reserved_space_ != nullptr;
 }
 
+/// Returns false while the records are not consistent, and in the pause after a failed snapshot.
+bool snapshot_manager::can_start() const {
+  return store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
+}
+
 /// Returns true if a regular snapshot should start now.
 bool snapshot_manager::is_due(bool has_turn) const {
-  const auto* last = newest();
-
   // Wait for pending loss journal updates. After a crash, the updates could be repeated only from
   // the entries that the snapshot would compact.
   if (store_->losses && !store_->losses->is_idle()) return false;
-  if (store_->applied < store_->consistent_index || ports_.clock->now() < not_before_) return false;
+  return is_needed(has_turn) && can_start();
+}
+
+/// Returns true if there is a reason for a regular snapshot.
+bool snapshot_manager::is_needed(bool has_turn) const {
+  const auto* last = newest();
 
   // A regular snapshot lets compact() delete one that merely duplicates the engine's records.
   if (last != nullptr && is_redundant(*last)) return true;
@@ -295,9 +303,7 @@ void snapshot_manager::advance() {
 
   // A snapshot that a follower waits for goes before a regular one.
   const bool needs_sendable = stored() != nullptr && is_requested() && newest_sendable() == nullptr;
-  const bool can_start =
-      store_->applied >= store_->consistent_index && ports_.clock->now() >= not_before_;
-  if (needs_sendable && can_start && reserve_space(/*has_records=*/true))
+  if (needs_sendable && can_start() && reserve_space(/*has_records=*/true))
     start_full();
   else if (is_due(has_turn_) && reserve_space(/*has_records=*/stored() == nullptr))
     start_periodic();

@@ -98,7 +98,9 @@ class snapshot_manager {
   std::uint64_t data_bytes() const;
   bool is_disk_tight() const;
   bool reserve_space(bool has_records);
+  bool can_start() const;
   bool is_due(bool has_turn) const;
+  bool is_needed(bool has_turn) const;
   bool is_aged() const;
   bool would_free_space() const;
   bool is_requested() const;

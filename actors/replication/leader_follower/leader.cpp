@@ -444,6 +444,7 @@ void tick_components(leader_actor* self) {
   s.conf_changes.erase_removed_followers(timeout);
   s.quorum_loss.check_followers(self);
   s.is_moving = replica_mover::is_moving(*self);
+  self->maintain_state();
   snapshot_sender::tick(self, timeout);
   s.conf_changes.resume();
   replica_mover::advance(self);

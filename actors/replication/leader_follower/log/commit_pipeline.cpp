@@ -277,7 +277,10 @@ void commit_pipeline::advance_commit() {
   // Let the work proceed that waits for a commit.
   s.conf_changes.on_commit();
   assign_snapshot_turn(self_);
-  self_->maintain_state();
+
+  // Most calls find nothing new to maintain. What depends only on time follows the heartbeats.
+  const std::pair position{self_->store().applied, self_->log().synced_index()};
+  if (std::exchange(maintained_at_, position) != position) self_->maintain_state();
 
   // A reply needs both its entries committed and its heartbeat round confirmed.
   s.rounds.confirm(replicator::confirmed_round(self_));

@@ -25,6 +25,8 @@
 #include "runtime/core/timer.hpp"
 #include "runtime/node/limits/memory_account.hpp"
 
+#include <utility>
+
 namespace understudy::raft {
 
 class commit_pipeline {
@@ -120,6 +122,8 @@ class commit_pipeline {
   bool heartbeat_requested_ = false;
   timer hedge_timer_;
   log_index announced_commit_;  ///< The commit index at the latest round for reads.
+  /// The applied and the synced index at the pipeline's last call of maintain_state().
+  std::pair<log_index, log_index> maintained_at_;
 };
 
 }  // namespace understudy::raft

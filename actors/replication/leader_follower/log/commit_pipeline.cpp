@@ -206,6 +206,13 @@ bool commit_pipeline::can_append_batch() {
   return false;
 }
 
+/// Returns true if a flush would neither append the batch nor send an entry. Whatever ends the wait
+/// flushes by itself: the commit of the backlog, the disk or the timer of group commit.
+bool commit_pipeline::is_batch_held() {
+  if (backlog_.empty() || released_index() < self_->log().last_index()) return false;
+  return !can_append_batch();
+}
+
 // -- Heartbeat rounds for reads
 
 /// Starts a heartbeat round for reads. It goes only to the followers that have acknowledged the
@@ -345,8 +352,9 @@ void commit_pipeline::enqueue_reply(pending_reply reply) {
   // round.
   if (reply.index <= self_->log().last_index() && reply.mode != acknowledgement::async)
     confirm_leadership(reply);
+  const bool waits_for_open_batch = reply.index > self_->log().last_index();
   replies_.push(std::move(reply), self_->store().commit);
-  schedule_flush();
+  if (!waits_for_open_batch || !is_batch_held()) schedule_flush();
 }
 
 reply_watermarks commit_pipeline::watermarks() const {

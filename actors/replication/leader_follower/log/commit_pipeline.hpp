@@ -100,6 +100,7 @@ class commit_pipeline {
 
   void append(const entry_content& content);
   bool can_append_batch();
+  bool is_batch_held();
   bool defer_for_group_commit();
   void release_entries_if_due();
   void shrink_backlog(log_index commit);

@@ -58,6 +58,7 @@ struct leader_state {
   bool is_moving = false;       ///< True if the assignment had a move at the last heartbeat.
   std::vector<tracked_follower> followers;
   heartbeat_rounds rounds;
+  std::vector<log_index> quorum_values;  ///< Scratch buffer with one value for each voter.
 
   std::optional<uncommitted_state> uncommitted;
   std::optional<raft::request_batch> batch;

@@ -171,8 +171,10 @@ void commit_pipeline::release_entries_if_due() {
 
   const bool is_awaited = replies_.has_quorum_waiters() || self_->state.transfer.is_active();
   const bool has_many_bytes = linger_.bytes > entry_linger_bytes_max;
-  const bool has_lingered = self_->now() - linger_.released_at >= entry_linger_interval;
-  if (is_awaited || has_many_bytes || has_lingered) {
+  const auto has_lingered = [this] {
+    return self_->now() - linger_.released_at >= entry_linger_interval;
+  };
+  if (is_awaited || has_many_bytes || has_lingered()) {
     release_entries();
     return;
   }

@@ -17,13 +17,15 @@
 #include <array>
 #include <deque>
 #include <optional>
+#include <span>
 #include <vector>
 
 namespace understudy::raft {
 namespace rules {
 
 /// Returns the highest index that is durable on a majority, given the match index of every voter.
-log_index majority_match(std::vector<log_index> matches);
+/// Reorders `matches`.
+log_index majority_match(std::span<log_index> matches);
 
 /// Returns true if the leader may advance the commit index to `candidate`, an index stored on a
 /// majority. Only entries of the leader's current epoch are committed by counting replicas (Raft

@@ -36,7 +36,7 @@ append_check match_previous(const change_log& log, log_index previous,
           .diverged = diverged && previous < log.first_index()};
 }
 
-log_index majority_match(std::vector<log_index> matches) {
+log_index majority_match(std::span<log_index> matches) {
   if (matches.empty()) return {};
   // With the matches 9, 7 and 4, the second of three voters makes the majority, so the result is 7.
   std::ranges::sort(matches, std::greater<>{});

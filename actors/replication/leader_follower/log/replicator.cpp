@@ -222,7 +222,6 @@ void send_up_to(leader_actor* self, tracked_follower& follower, log_index last,
 
 void send_missing_entries(leader_actor* self) {
   const auto released = self->state.pipeline.released_index();
-  const auto witness_limit = std::min(released, witness_send_limit(self));
 
   // Followers that keep up are at the same position, so one encoding serves them all.
   encoded_append for_replicas;
@@ -231,7 +230,7 @@ void send_missing_entries(leader_actor* self) {
     if (follower.progress.next() < self->log().first_index())
       snapshot_sender::maybe_start(self, follower);
     else if (follower.witness)
-      send_up_to(self, follower, witness_limit, for_witnesses);
+      send_up_to(self, follower, std::min(released, witness_send_limit(self)), for_witnesses);
     else
       send_up_to(self, follower, released, for_replicas);
   }
@@ -445,12 +444,12 @@ namespace {
 /// counts as 0.
 template <class Value>
 log_index quorum_value(leader_actor* self, log_index local_value, Value&& value) {
-  std::vector<log_index> values;
-  values.reserve(self->configuration().voter_count());
+  auto& values = self->state.quorum_values;
+  values.clear();
   if (self->configuration().is_voter(self->node().id)) values.push_back(local_value);
   for (const auto& f : self->state.followers)
     if (f.is_voter()) values.push_back(f.disk.is_recovering() ? log_index{} : value(f));
-  return rules::majority_match(std::move(values));
+  return rules::majority_match(values);
 }
 
 }  // namespace

@@ -124,10 +124,11 @@ TEST(LogMatching, CountsEntriesAlreadyPresent) {
 }
 
 TEST(Commit, NeedsMajority) {
-  EXPECT_EQ(majority_match({{5}, {3}, {1}}), log_index{3});
-  EXPECT_EQ(majority_match({{5}, {5}, {1}, {1}}), log_index{1}) << "half is no majority";
-  EXPECT_EQ(majority_match({{9}}), log_index{9});
-  EXPECT_EQ(majority_match({}), log_index{});
+  const auto match_of = [](std::vector<log_index> matches) { return majority_match(matches); };
+  EXPECT_EQ(match_of({{5}, {3}, {1}}), log_index{3});
+  EXPECT_EQ(match_of({{5}, {5}, {1}, {1}}), log_index{1}) << "half is no majority";
+  EXPECT_EQ(match_of({{9}}), log_index{9});
+  EXPECT_EQ(match_of({}), log_index{});
 }
 
 // Counting replicas never commits an entry from an earlier epoch (Raft thesis, figure 3.7; LogCabin

@@ -89,12 +89,15 @@ class actor_request final : public detail::running_request {
   /// Returns the time at which the caller stops waiting.
   time_point deadline() const { return deadline_; }
   /// Brings the deadline forward to `limit`, because the client has disconnected.
-  void shorten(time_point limit) { deadline_ = std::min(deadline_, limit); }
+  void shorten(time_point limit) { deadline_ = std::min(deadline(), limit); }
   /// Returns the time until which the request may wait in a queue that it has entered at `since`.
   /// As for an entity, a fifth of the time is left for the work and the reply.
-  time_point wait_limit(time_point since) const { return since + (deadline_ - since) / 5 * 4; }
+  time_point wait_limit(time_point since) const { return since + (deadline() - since) / 5 * 4; }
   /// Returns the time from which no handler starts, so that a reply or a rejection comes in time.
-  time_point start_limit() const { return deadline_ - (deadline_ - arrived_at_) / 10; }
+  time_point start_limit() const {
+    const auto end = deadline();
+    return end - (end - arrived_at_) / 10;
+  }
   bool is_open() const { return phase_ <= phase::started; }
   bool is_done() const override { return phase_ == phase::done; }
   /// Marks the request as possibly executed, and hands over its body, which a responder must not
@@ -105,6 +108,11 @@ class actor_request final : public detail::running_request {
   void finish(attempt_outcome&& outcome) { finish(std::move(outcome), source_); }
   /// Like finish(), but saves a message. Call on the event loop, outside the handler.
   void finish_on_loop(attempt_outcome&& outcome);
+  /// Rejects a request that the application's code has not seen, even if start() has been called.
+  /// A call to any instance then goes to another one. Thread-safe.
+  void turn_away(message::Reason reason, std::string text) {
+    finish(call_outcome{outcome_kind::rejected, reason, std::move(text)}, answer_source::host);
+  }
   /// Ends the request with the rejection `cause`, or as unknown if that would not be true.
   void refuse(call_outcome cause) { finish(truthful(std::move(cause))); }
   /// Like refuse(), for a rejection that the request's own code has chosen.
@@ -130,7 +138,7 @@ class actor_request final : public detail::running_request {
 
   caf::actor proxy_;
   attempt_id attempt_;
-  time_point deadline_;
+  std::atomic<time_point> deadline_;  ///< The thread of an ordinary CAF actor reads it too.
   std::uint64_t type_;
   share_id holder_;
   sender_id sender_;

@@ -620,7 +620,6 @@ void actor_host::on_exit() {
   announce(/*is_live=*/false);
   queue_.clear();
   end_open_requests();
-  gate_->clear();
 
   // Destroy the callbacks and coroutines. Their destructors are the application's code, and may
   // crash.
@@ -645,6 +644,8 @@ void actor_host::on_exit() {
 /// has ended already, and so cannot make that instance throw too. A responder may outlive the
 /// object, in a timer or a job.
 void actor_host::end_open_requests() {
+  // This comes first, because the requests that wait for an ordinary CAF actor are open too.
+  gate_->clear();
   for (const auto& [number, each] : std::exchange(open_requests_, {}))
     if (const auto open = each.lock(); open)
       open->finish(call_outcome{outcome_kind::unknown, message::Reason::STOPPING,

@@ -46,6 +46,8 @@ class actor_scope {
   actor_lifetime& lifetime() { return lifetime_; }
   node_actor& host() const { return host_; }
   const node_context& node() const { return host_.node(); }
+  /// Returns false once the actor must start nothing more. Thread-safe until the host ends.
+  bool may_act() const { return may_act_(); }
   /// Returns the number of running and waiting jobs.
   std::size_t job_count() const { return jobs_.size(); }
 

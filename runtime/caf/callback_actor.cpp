@@ -7,6 +7,7 @@
 // 3. The conversion between the outcome of a call and a caf::error, in both directions.
 #include "runtime/caf/callback_actor.hpp"
 
+#include "runtime/caf/call_on_loop.hpp"
 #include "runtime/core/config/variables.hpp"
 
 #include <caf/actor_system.hpp>
@@ -15,6 +16,13 @@
 #include <caf/scheduled_actor.hpp>
 
 #include <utility>
+
+#if UNDERSTUDY_CAF_1
+#include <caf/scheduler.hpp>
+#else
+#include <caf/execution_unit.hpp>
+#include <caf/scheduler/abstract_coordinator.hpp>
+#endif
 
 namespace understudy {
 
@@ -50,8 +58,26 @@ static caf::error with_context(call_error kind, caf::message context) {
   return {kind, std::move(context)};
 }
 
-void send_mail(const caf::strong_actor_ptr& to, caf_mail mail) {
-  if (to) to->enqueue(caf::make_mailbox_element(mail.sender, mail.id, mail.content), nullptr);
+/// CAF passes the actor that a message wakes to a *unit*. This unit passes it on to the scheduler
+/// of `system` in the next iteration of `loop`.
+class batching_unit final : public actor_loop {
+ public:
+  batching_unit(caf::actor_system& system, actor_loop& loop) : system_(system), loop_(loop) {}
+  void schedule(caf::resumable* job) override {
+    call_on_loop(loop_, [&workers = system_.scheduler(), job] { workers.schedule(job); });
+  }
+  void delay(caf::resumable* job) override { schedule(job); }
+  void start() override {}
+  void stop() override {}
+
+ private:
+  caf::actor_system& system_;
+  actor_loop& loop_;
+};
+
+static void enqueue_mail(caf::actor_control_block& to, caf_mail&& mail, actor_loop* unit) {
+  to.enqueue(caf::make_mailbox_element(std::move(mail.sender), mail.id, std::move(mail.content)),
+             unit);
 }
 
 caf::message make_ping() {
@@ -79,8 +105,20 @@ static caf::error with_context(call_error kind, caf::message context) {
   return {static_cast<std::uint8_t>(kind), caf::atom("understudy"), std::move(context)};
 }
 
-void send_mail(const caf::strong_actor_ptr& to, caf_mail mail) {
-  if (to) to->enqueue(mail.sender, mail.id, mail.content, nullptr);
+/// See the version for CAF 1.x.
+class batching_unit final : public actor_loop {
+ public:
+  batching_unit(caf::actor_system& system, actor_loop& loop) : actor_loop(&system), loop_(loop) {}
+  void exec_later(caf::resumable* job) override {
+    call_on_loop(loop_, [&workers = system().scheduler(), job] { workers.enqueue(job); });
+  }
+
+ private:
+  actor_loop& loop_;
+};
+
+static void enqueue_mail(caf::actor_control_block& to, caf_mail&& mail, actor_loop* unit) {
+  to.enqueue(std::move(mail.sender), mail.id, std::move(mail.content), unit);
 }
 
 caf::message make_ping() {
@@ -95,6 +133,13 @@ caf::actor make_callback_actor(caf::actor_system& system, std::function<void(caf
   caf::actor_config config;
   return caf::make_actor<callback_actor, caf::actor>(system.next_actor_id(), system.node(), &system,
                                                      config, std::move(f));
+}
+
+void send_mail(const caf::strong_actor_ptr& to, caf_mail mail, actor_loop* batching_loop) {
+  if (!to) return;
+  if (batching_loop == nullptr) return enqueue_mail(*to, std::move(mail), /*unit=*/nullptr);
+  batching_unit unit{*to->home_system, *batching_loop};
+  enqueue_mail(*to, std::move(mail), &unit);
 }
 
 void exit_callback_actor(const caf::actor& ended, caf::error reason) {

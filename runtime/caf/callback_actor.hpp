@@ -28,7 +28,11 @@ caf::actor make_callback_actor(caf::actor_system& system, std::function<void(caf
 void exit_callback_actor(const caf::actor& ended, caf::error reason);
 
 /// Puts `mail` into the mailbox of `to`. Does nothing if `to` is null. Thread-safe.
-void send_mail(const caf::strong_actor_ptr& to, caf_mail mail);
+///
+/// If `batching_loop` is not null, an idle receiver wakes only after the work that this loop has
+/// queued now, such as one slice. All messages of that work then share one wake-up of a thread,
+/// which costs more than several small handlers.
+void send_mail(const caf::strong_actor_ptr& to, caf_mail mail, actor_loop* batching_loop = nullptr);
 
 /// Returns a request that CAF itself answers, for any event-based actor, in the mailbox's order.
 caf::message make_ping();

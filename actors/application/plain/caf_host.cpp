@@ -131,7 +131,7 @@ void caf_call::reply(caf::message content) {
   // A request always needs a response. The sender of any other message gets only a reply with
   // content, as it would from a CAF actor.
   if (mail_.id.is_request() || !content.empty())
-    send_mail(sender, {mail_.receiver, mail_.id.response_id(), std::move(content)});
+    send_mail(sender, {mail_.receiver, mail_.id.response_id(), std::move(content)}, loop_);
 }
 
 void caf_call::fail(const call_outcome& outcome) {
@@ -148,7 +148,7 @@ caf::actor caf_link::make_handle(starter start) const {
     if (mail.id.is_response()) return;
 
     const auto start_call = [&object = *link.object, start,
-                             call = std::make_shared<caf_call>(std::move(mail))] {
+                             call = std::make_shared<caf_call>(std::move(mail), link.loop)] {
       start_or_reject(start, object, call);
     };
     // The call starts on the event loop, for the caller of the request that the sender is handling.
@@ -233,7 +233,7 @@ void caf_host::bind(call_address of, const std::shared_ptr<instance_handle>& han
 
 void caf_host::start() {
   auto& host = scope("start()").host();
-  link_ = {&host.system(), host.address(), this, &host.node()};
+  link_ = {&host.system(), host.node().ports.loop, host.address(), this, &host.node()};
   const auto child = spawn_({node().name, start_context(), link_});
   if (!child) throw std::invalid_argument{"the function has spawned no CAF actor"};
   child_ = child.address();

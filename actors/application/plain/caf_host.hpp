@@ -31,7 +31,8 @@ namespace understudy::detail {
 /// A message to a handle. A request gets exactly one response, at the latest from the destructor.
 class caf_call {
  public:
-  explicit caf_call(caf_mail mail) : mail_(std::move(mail)) {}
+  /// `loop` is null in a simulation.
+  caf_call(caf_mail mail, actor_loop* loop) : mail_(std::move(mail)), loop_(loop) {}
   caf_call(const caf_call&) = delete;
   ~caf_call();
 
@@ -48,6 +49,7 @@ class caf_call {
  private:
   caf_mail mail_;
   bool is_started_ = false;
+  actor_loop* loop_;
 };
 
 /// Responds to `call` with the outcome of `pending`. A spawned coroutine ends with the host, and so
@@ -92,6 +94,7 @@ struct caf_link {
   caf::actor make_instance_handle(call_address of, starter start) const;
 
   caf::actor_system* system = nullptr;
+  actor_loop* loop = nullptr;
   caf::actor_addr host = {};
   // These two are valid only in a task of `host`.
   caf_host* object = nullptr;

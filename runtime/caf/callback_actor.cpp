@@ -3,18 +3,21 @@
 // The project builds with both CAF 1.x and CAF 0.17, whose low-level interfaces differ.
 // UNDERSTUDY_CAF_1 (version.hpp) is true for the former. The file has three parts:
 // 1. What differs between the two versions, written once for each.
-// 2. The actors that callback_actor.hpp creates or adapts.
+// 2. The actors that callback_actor.hpp creates, adapts or sends to.
 // 3. The conversion between the outcome of a call and a caf::error, in both directions.
 #include "runtime/caf/callback_actor.hpp"
 
 #include "runtime/caf/call_on_loop.hpp"
 #include "runtime/core/config/variables.hpp"
 
+#include <caf/actor_clock.hpp>
 #include <caf/actor_system.hpp>
 #include <caf/mailbox_element.hpp>
 #include <caf/make_actor.hpp>
 #include <caf/scheduled_actor.hpp>
 
+#include <atomic>
+#include <memory>
 #include <utility>
 
 #if UNDERSTUDY_CAF_1
@@ -58,22 +61,19 @@ static caf::error with_context(call_error kind, caf::message context) {
   return {kind, std::move(context)};
 }
 
-/// CAF passes the actor that a message wakes to a *unit*. This unit passes it on to the scheduler
-/// of `system` in the next iteration of `loop`.
-class batching_unit final : public actor_loop {
- public:
-  batching_unit(caf::actor_system& system, actor_loop& loop) : system_(system), loop_(loop) {}
-  void schedule(caf::resumable* job) override {
-    call_on_loop(loop_, [&workers = system_.scheduler(), job] { workers.schedule(job); });
-  }
-  void delay(caf::resumable* job) override { schedule(job); }
-  void start() override {}
-  void stop() override {}
-
- private:
-  caf::actor_system& system_;
-  actor_loop& loop_;
+/// A *unit* receives the actor that a message wakes.
+struct mail_unit : actor_loop {
+  explicit mail_unit(caf::actor_system&) {}
+  virtual void wake(caf::resumable* job) = 0;
+  void schedule(caf::resumable* job) final { wake(job); }
+  void delay(caf::resumable* job) final { wake(job); }
+  void start() final {}
+  void stop() final {}
 };
+
+static void run_on_worker(caf::actor_system& system, caf::resumable* job) {
+  system.scheduler().schedule(job);
+}
 
 static void enqueue_mail(caf::actor_control_block& to, caf_mail&& mail, actor_loop* unit) {
   to.enqueue(caf::make_mailbox_element(std::move(mail.sender), mail.id, std::move(mail.content)),
@@ -105,17 +105,15 @@ static caf::error with_context(call_error kind, caf::message context) {
   return {static_cast<std::uint8_t>(kind), caf::atom("understudy"), std::move(context)};
 }
 
-/// See the version for CAF 1.x.
-class batching_unit final : public actor_loop {
- public:
-  batching_unit(caf::actor_system& system, actor_loop& loop) : actor_loop(&system), loop_(loop) {}
-  void exec_later(caf::resumable* job) override {
-    call_on_loop(loop_, [&workers = system().scheduler(), job] { workers.enqueue(job); });
-  }
-
- private:
-  actor_loop& loop_;
+struct mail_unit : actor_loop {
+  explicit mail_unit(caf::actor_system& system) : actor_loop(&system) {}
+  virtual void wake(caf::resumable* job) = 0;
+  void exec_later(caf::resumable* job) final { wake(job); }
 };
+
+static void run_on_worker(caf::actor_system& system, caf::resumable* job) {
+  system.scheduler().enqueue(job);
+}
 
 static void enqueue_mail(caf::actor_control_block& to, caf_mail&& mail, actor_loop* unit) {
   to.enqueue(std::move(mail.sender), mail.id, std::move(mail.content), unit);
@@ -135,11 +133,83 @@ caf::actor make_callback_actor(caf::actor_system& system, std::function<void(caf
                                                      config, std::move(f));
 }
 
+namespace {
+
+/// The messages that this thread has sent with a batching loop.
+thread_local std::uint64_t batched_mail_count = 0;
+
+/// Passes a woken actor to the scheduler of `system` when the present batch of `loop` has ended.
+class batching_unit final : public mail_unit {
+ public:
+  batching_unit(caf::actor_system& system, actor_loop& loop)
+      : mail_unit(system), workers_(system), loop_(loop) {}
+
+  void wake(caf::resumable* job) override {
+    wake_after_batch(loop_, workers_, job, workers_.clock().now() + mail_batch_length);
+  }
+
+ private:
+  static void wake_after_batch(actor_loop& loop, caf::actor_system& workers, caf::resumable* job,
+                               caf::actor_clock::time_point latest) {
+    call_on_loop(loop, [&loop, &workers, job, latest, seen = batched_mail_count] {
+      if (batched_mail_count != seen && workers.clock().now() < latest)
+        wake_after_batch(loop, workers, job, latest);
+      else
+        run_on_worker(workers, job);
+    });
+  }
+
+  caf::actor_system& workers_;
+  actor_loop& loop_;
+};
+
+}  // namespace
+
 void send_mail(const caf::strong_actor_ptr& to, caf_mail mail, actor_loop* batching_loop) {
   if (!to) return;
   if (batching_loop == nullptr) return enqueue_mail(*to, std::move(mail), /*unit=*/nullptr);
+  ++batched_mail_count;
   batching_unit unit{*to->home_system, *batching_loop};
   enqueue_mail(*to, std::move(mail), &unit);
+}
+
+namespace {
+
+/// Passes exactly one response to a callback. If none has come, the destructor passes the error
+/// with which CAF rejects a request to an actor that has ended.
+class awaited_response {
+ public:
+  explicit awaited_response(response_callback callback) : callback_(std::move(callback)) {}
+  awaited_response(const awaited_response&) = delete;
+  ~awaited_response() {
+    if (!is_delivered_) callback_(caf::make_message(make_error(caf::sec::request_receiver_down)));
+  }
+
+  void deliver(const caf::message& response) {
+    if (!is_delivered_.exchange(true)) callback_(response);
+  }
+
+ private:
+  const response_callback callback_;
+  std::atomic<bool> is_delivered_{false};
+};
+
+}  // namespace
+
+// Each request has a temporary sender of its own. If the receiver drops the request without
+// responding, the sender is destroyed, and with it the awaited_response.
+void ask_caf_actor(caf::actor_system& system, const caf::actor_addr& to, caf::message request,
+                   response_callback on_response) {
+  // The receiver may also send ordinary messages to the sender of a request. These are ignored.
+  auto awaited = std::make_shared<awaited_response>(std::move(on_response));
+  auto sender = make_callback_actor(system, [awaited = std::move(awaited)](const caf_mail& mail) {
+    if (mail.id.is_response()) awaited->deliver(mail.content);
+  });
+
+  send_mail(caf::actor_cast<caf::strong_actor_ptr>(to),
+            {.sender = caf::actor_cast<caf::strong_actor_ptr>(std::move(sender)),
+             .id = only_request_id(),
+             .content = std::move(request)});
 }
 
 void exit_callback_actor(const caf::actor& ended, caf::error reason) {

@@ -6,6 +6,7 @@
 #include <caf/actor.hpp>
 #include <caf/message_id.hpp>
 
+#include <chrono>
 #include <functional>
 
 namespace understudy {
@@ -27,15 +28,35 @@ caf::actor make_callback_actor(caf::actor_system& system, std::function<void(caf
 /// still passes on its messages. Does nothing the second time.
 void exit_callback_actor(const caf::actor& ended, caf::error reason);
 
+/// For how long the messages between the event loop and CAF's workers may gather, so that they
+/// share one wake-up of a thread. With its cold caches, a wake-up costs about 1 % of this time.
+inline constexpr std::chrono::milliseconds mail_batch_length{1};
+
 /// Puts `mail` into the mailbox of `to`. Does nothing if `to` is null. Thread-safe.
 ///
-/// If `batching_loop` is not null, an idle receiver wakes only after the work that this loop has
-/// queued now, such as one slice. All messages of that work then share one wake-up of a thread,
-/// which costs more than several small handlers.
+/// If `batching_loop` is not null, an idle receiver wakes only at the end of an iteration of that
+/// loop in which no further such mail has followed, or after `mail_batch_length`.
 void send_mail(const caf::strong_actor_ptr& to, caf_mail mail, actor_loop* batching_loop = nullptr);
+
+/// Returns the id for the request of a sender that has only one open. Any number but 0 would do.
+inline caf::message_id only_request_id() {
+  return caf::make_message_id(std::uint64_t{1});
+}
+
+/// Receives the response to a request, on the thread that responds.
+using response_callback = shared_function<void(const caf::message&)>;
+
+/// Sends `request` to the actor `to`, and calls `on_response` exactly once. If
+/// the actor has ended, or drops the request, the response is `sec::request_receiver_down`.
+void ask_caf_actor(caf::actor_system& system, const caf::actor_addr& to, caf::message request,
+                   response_callback on_response);
 
 /// Returns a request that CAF itself answers, for any event-based actor, in the mailbox's order.
 caf::message make_ping();
+/// Returns true if `pong`, the response to a ping, shows that the actor has ended.
+inline bool shows_end_of_actor(const caf::message& pong) {
+  return pong.match_elements<caf::error>();
+}
 
 /// Makes the exit reason of `unstarted` carry the text of its exception, as in CAF 1.x. Returns it.
 caf::actor keep_exception_text(caf::actor unstarted);

@@ -49,7 +49,7 @@ std::unique_ptr<caf::actor_system_config> loop_config(unsigned workers) {
   config->set(prefix + "middleman.workers", 0);
   // Limit the messages per resume, so that an actor that sends messages to itself cannot starve the
   // sockets.
-  config->set(prefix + "scheduler.max-throughput", 1000);
+  config->set(prefix + "scheduler.max-throughput", messages_per_turn);
   // Read once per readiness event. A second read costs a system call and almost never returns data.
   config->set(prefix + "middleman.max-consecutive-reads", 1);
   return config;

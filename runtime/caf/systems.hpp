@@ -18,6 +18,9 @@ namespace understudy {
 
 class stepped_scheduler;
 
+/// After this many messages, a loop_system lets the other actors of the thread run.
+inline constexpr int messages_per_turn = 1000;
+
 /// Registers the message types of CAF and Understudy, once for the process. With CAF 1.x, the
 /// registration must precede the start of any actor system. A program that has an actor system of
 /// its own therefore calls this function first. Does nothing with CAF 0.17.

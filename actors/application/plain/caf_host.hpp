@@ -4,15 +4,8 @@
 ///   caller --call--> caf_host --request--> CAF actor --request--> handle --> caf_host --call-->
 ///
 /// Every message between the CAF actor and the cluster passes the host, on the event loop. It thus
-/// obeys the rules of a plain actor, such as the order of calls and a singleton's lease.
-///
-/// A CAF mailbox has no limit, and knows no deadlines. The host therefore follows each request with
-/// a ping, and closes its request_gate until the ping's response. Waiting for the request's own
-/// response would block an actor that keeps promises.
-///
-/// CAF has no hook around a handler, but the response to a ping is delivered on the thread that
-/// runs the actor. A further ping therefore precedes each request, and a crash of that thread
-/// between the two responses counts against the request.
+/// obeys the rules of a plain actor, such as the order of calls and a singleton's lease. The
+/// requests wait for the CAF actor in a caf_feeder.
 
 #include <understudy/plain_actor.hpp>
 
@@ -20,6 +13,9 @@
 
 #include <caf/actor_addr.hpp>
 #include <caf/actor_cast.hpp>
+
+#include <optional>
+#include <stop_token>
 
 namespace understudy {
 struct caf_context;
@@ -45,24 +41,31 @@ class caf_call {
   }
   void reply(caf::message content);
   void fail(const call_outcome& outcome);
+  /// Makes the call fail when `host_end` is stopped, instead of waiting for its outcome. CAF 0.17
+  /// ignores even a kill while an actor is in `await()`.
+  void end_with_host(std::stop_token host_end);
 
  private:
+  struct abandon {
+    void operator()() const;
+    caf_call* call;
+  };
+
   caf_mail mail_;
   bool is_started_ = false;
   actor_loop* loop_;
+  std::optional<std::stop_callback<abandon>> on_host_end_;
 };
 
-/// Responds to `call` with the outcome of `pending`. A spawned coroutine ends with the host, and so
-/// responds then at the latest. CAF 0.17 ignores even a kill while an actor is in `await()`.
+/// Responds to `call` with the outcome `ended`.
 template <class Reply>
-coroutine<> respond(std::shared_ptr<caf_call> call, call_result<Reply> pending) {
-  co_await pending;
-  if (!pending.done())
-    call->fail(pending.state()->result());
+void respond(caf_call& call, const call_result<Reply>& ended) {
+  if (!ended.done())
+    call.fail(ended.state()->result());
   else if constexpr (std::is_same_v<Reply, no_reply>)
-    call->reply({});
+    call.reply({});
   else
-    call->reply(caf::make_message(caf_message<Reply>{pending.reply()}));
+    call.reply(caf::make_message(caf_message<Reply>{ended.reply()}));
 }
 
 /// Starts `call` if its request is a `Request`, and then returns true.
@@ -71,8 +74,9 @@ bool call_as(caller& from, const ref<T>& to, std::chrono::milliseconds timeout,
              const std::shared_ptr<caf_call>& call) {
   if constexpr (is_schema_struct<Request>) {
     if (const auto request = call->take<Request>()) {
-      from.spawn(respond<reply_of<T, Request>>, call,
-                 from.call<Request>(to, **request, {.timeout = timeout}));
+      from.call<Request>(to, **request, {.timeout = timeout}).then([call](const auto& ended) {
+        respond(*call, ended);
+      });
       return true;
     }
   }
@@ -83,6 +87,7 @@ bool call_listed(list<Requests...>, Args&... args) {
   return (call_as<Requests>(args...) || ...);
 }
 
+class caf_feeder;
 class caf_host;
 
 /// Reaches a caf_host from any thread.
@@ -121,11 +126,9 @@ struct any_handle {
 
 class caf_host : public actor {
  public:
-  using on_response = shared_function<void(const caf::message&)>;
-
   void start();
-  /// Sends `request` to the CAF actor. Passes the response to `on_reply`, unless it is an error.
-  void forward(caf::message request, on_response on_reply);
+  /// See caf_feeder::add().
+  void forward(caf::message request, std::size_t bytes, response_callback on_reply);
 
  protected:
   caf_host(bool takes_requests, std::function<caf::actor(const caf_context&)> spawn)
@@ -135,17 +138,15 @@ class caf_host : public actor {
   friend struct caf_link;
   class instance_handle;
 
+  /// Returns a token that is stopped when this actor ends.
+  std::stop_token end_token() const;
   /// Sets the monitor that binds `handle` to an instance, and that owns it.
   void bind(call_address of, const std::shared_ptr<instance_handle>& handle);
-  /// Returns a function for any thread, which passes a response on to `f` in this actor.
-  on_response in_host(on_response f) const;
-  /// Closes the gate. Returns the function that opens it upon the response to a ping.
-  on_response hold_requests();
 
   bool takes_requests_;
   std::function<caf::actor(const caf_context&)> spawn_;
   caf_link link_;
-  caf::actor_addr child_;  ///< Weak, because a test's object outlives its actor system.
+  std::shared_ptr<caf_feeder> feeder_;
 };
 
 /// The handler of the class `Host` for one signature.
@@ -164,7 +165,8 @@ struct caf_handler<Host, Reply(Request)> {
                                  class_name(typeid(reply).name()) + ">"};
       response.reply(*content.get_as<caf_message<reply>>(0));
     };
-    static_cast<Host*>(this)->forward(caf::make_message(caf_message<Request>{body}), on_reply);
+    static_cast<Host*>(this)->forward(caf::make_message(caf_message<Request>{body}),
+                                      body.totalSize().wordCount * sizeof(capnp::word), on_reply);
   }
 };
 

@@ -7,22 +7,17 @@
 /// would wait for each other. The instance counts as running meanwhile, so neither its supervisor
 /// nor `/readyz` notices.
 ///
-/// The gate also holds requests while an ordinary CAF actor is busy (caf_host.hpp). The users of
-/// the waiting requests take turns, so that one user's flood does not stop the others. Under
-/// overload, the oldest request would always start just before its deadline, and end after it. A
-/// request is therefore rejected in its turn unless a handler like the last one would end in time.
-/// If a request waits for a CAF actor that has been busy for timing::handler_timeout(), the gate
-/// reports that actor.
+/// The gate also holds requests while an ordinary CAF actor initializes itself. Afterwards, they
+/// wait behind the gate (caf_feeder.hpp).
 
 #include <understudy/service.hpp>
 
 #include "actors/application/calls/actor_request.hpp"
 #include "actors/application/plain/actor_scope.hpp"
+#include "actors/application/plain/waiting_requests.hpp"
 #include "runtime/core/calls/call_transport.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
 #include "runtime/node/findings/notices.hpp"
-#include "runtime/node/limits/memory_account.hpp"
-#include "runtime/node/limits/share_ledger.hpp"
 #include "runtime/node/node_actor.hpp"
 
 #include <map>
@@ -61,51 +56,47 @@ class request_gate final : public call_transport {
   bool is_open() const { return awaited_.empty(); }
   /// Handles `request` now or in its turn, or rejects it at its start_limit().
   void admit(const request_ptr& request) {
-    if (awaited_.empty() && waiting_.empty()) return handle_(request);
-    report_if_stuck();
-    const auto holder = request->holder();
-    auto& memory =
-        memory_.try_emplace(holder.user, &host_.node(), memory_use::waiting_requests).first->second;
-    // Each user may hold half of what the other users and the services leave.
-    const auto bytes = request->frame_bytes();
-    if (memory.bytes() > 0 && waiting_bytes_.room(holder, memory.limit() / 2) == 0)
-      return shed(*request, " has too many waiting requests");
-    memory.add(bytes);
-    waiting_bytes_.add(holder, bytes);
-    const std::shared_ptr<void> charge{nullptr, [this, &memory, holder, bytes](void*) {
-                                         memory.remove(bytes);
-                                         waiting_bytes_.remove(holder, bytes);
-                                       }};
-    const std::pair place{holder.number(), ++last_number_};
-    const auto time_out = [this, place] {
-      if (awaited_.empty() || !waiting_.contains(place)) return;
-      report_if_stuck();
-      const auto& [reason, awaited, since] = awaited_.begin()->second;
-      waiting_.extract(place).mapped().request->finish(
-          call_outcome{outcome_kind::rejected, reason,
-                       "request timed out: " + (host_.name() + (" on " + host_.node().name)) +
-                           " still waits for " + awaited});
-    };
-    waiting_[place] = {request, scope_.after(request->start_limit() - host_.now(), task{time_out}),
-                       charge};
+    if (is_open() && waiting_.empty()) return handle_(request);
+    report_if_start_is_stuck();
+    waiting_.add({request}, request->frame_bytes());
   }
   /// Drops the waiting requests, which go back to their callers' nodes for the next instance.
   void clear() {
-    waiting_.clear();
+    if (on_clear_) on_clear_();
+    waiting_.take_all();
     withdraw_stuck_report();
   }
+  /// Makes clear() call `f`, which returns the requests that wait behind the gate.
+  void on_clear(std::function<void()> f) { on_clear_ = std::move(f); }
   /// Closes the gate until the returned function has been called, on any thread. A request that
-  /// times out meanwhile is rejected for `reason`, with a text that names `awaited`.
+  /// times out meanwhile is rejected for `reason`, with a text that names `awaited`. Call only
+  /// while the instance starts.
   shared_function<void()> hold(message::Reason reason, std::string awaited) {
     awaited_[++last_number_] = {reason, std::move(awaited), host_.now()};
     // The task runs after the object's own callback.
-    return [this, host = host_.address(), number = last_number_, reason, since = host_.now()] {
-      post(caf::actor_cast<caf::actor>(host), task{[this, number, reason, since] {
+    return [this, host = host_.address(), number = last_number_] {
+      post(caf::actor_cast<caf::actor>(host), task{[this, number] {
              awaited_.erase(number);
              withdraw_stuck_report();
-             release_next(reason == message::Reason::OVERLOADED ? host_.now() - since : duration{});
+             release_next();
            }});
     };
+  }
+
+  /// Reports the instance's CAF actor if it has been busy for timing::handler_timeout(). Call only
+  /// if a request waits for it.
+  void report_if_stuck(time_point busy_since) {
+    const auto& node = host_.node();
+    const auto timeout = node.timing.handler_timeout();
+    if (is_reported_stuck_ || host_.now() - busy_since < timeout) return;
+    is_reported_stuck_ = true;
+    node.notices->replace(notice_source(),
+                          {findings::actor_stuck({node.name}, host_.name(),
+                                                 findings::stuck_part::caf_handler, timeout)});
+  }
+  void withdraw_stuck_report() {
+    if (std::exchange(is_reported_stuck_, false))
+      host_.node().notices->replace(notice_source(), {});
   }
 
  private:
@@ -117,8 +108,6 @@ class request_gate final : public call_transport {
   };
   struct waiter {
     request_ptr request;
-    shared_function<void()> cancel_timeout;
-    std::shared_ptr<void> charge;
   };
 
   shared_function<void()> await(const std::string& what, const call_address& source) {
@@ -126,39 +115,26 @@ class request_gate final : public call_transport {
                                                   class_name(source.receiver_class) + " " +
                                                   quote_key(source.key) + " in its start()");
   }
-  void shed(actor_request& request, const std::string& why) const {
-    request.finish(call_outcome::rejected(message::Reason::OVERLOADED, host_.name() + why, ""));
-  }
-  void report_if_stuck() {
-    if (is_reported_stuck_ || awaited_.empty()) return;
-    const auto& node = host_.node();
+  void report_if_start_is_stuck() {
+    if (is_open()) return;
     const auto& oldest = awaited_.begin()->second;
-    const auto timeout = node.timing.handler_timeout();
-    if (oldest.reason != message::Reason::OVERLOADED || host_.now() - oldest.since < timeout)
-      return;
-    is_reported_stuck_ = true;
-    node.notices->replace(notice_source(),
-                          {findings::actor_stuck({node.name}, host_.name(),
-                                                 findings::stuck_part::caf_handler, timeout)});
-  }
-  void withdraw_stuck_report() {
-    if (std::exchange(is_reported_stuck_, false))
-      host_.node().notices->replace(notice_source(), {});
+    if (oldest.reason == message::Reason::OVERLOADED) report_if_stuck(oldest.since);
   }
   std::string notice_source() const { return std::string{"gate of "} + host_.name(); }
+  void reject_overdue() {
+    // An open gate stays open, and the host checks the time of each request that it releases.
+    if (is_open()) return;
+    if (waiting_.has_overdue()) report_if_start_is_stuck();
+    const auto& oldest = awaited_.begin()->second;
+    waiting_.reject_overdue(oldest.reason, oldest.text);
+  }
   /// Each request gets a task of its own, so that the host checks its lease in between.
-  void release_next(duration last_handler) {
-    if (!awaited_.empty() || waiting_.empty()) return;
-    const auto next = waiting_.extract(turns_.next(waiting_));
-    next.mapped().cancel_timeout();
-    const auto& request = next.mapped().request;
-    if (request->wait_limit(host_.now()) - host_.now() >= last_handler) {
-      turns_.pass_from(next.key().first);
-      handle_(request);
-    } else {
-      shed(*request, " could not reply in time");
-    }
-    host_.defer([this, last_handler] { release_next(last_handler); });
+  void release_next() {
+    if (!is_open() || waiting_.empty()) return;
+    const auto request = waiting_.take_next().request;
+    waiting_.end_turn(*request);
+    handle_(request);
+    host_.defer([this] { release_next(); });
   }
 
   actor_scope& scope_;
@@ -166,10 +142,8 @@ class request_gate final : public call_transport {
   call_transport& next_;
   std::function<void(const request_ptr&)> handle_;
   std::map<std::uint64_t, obstacle> awaited_;
-  std::map<std::uint32_t, memory_claim> memory_;  ///< By user. Outlives `waiting_`.
-  share_ledger waiting_bytes_;                    ///< Likewise outlives `waiting_`.
-  std::map<std::pair<std::uint32_t, std::uint64_t>, waiter> waiting_;  ///< By holder and number.
-  share_turns turns_;
+  waiting_requests<waiter> waiting_{scope_, [this] { reject_overdue(); }};
+  std::function<void()> on_clear_;
   std::uint64_t last_number_ = 0;
   bool is_reported_stuck_ = false;
 };

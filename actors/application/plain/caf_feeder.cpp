@@ -96,18 +96,19 @@ struct caf_feeder::round {
   duration last_handler{};  ///< 0 unless requests have waited ever since that handler.
 };
 
-caf_feeder::caf_feeder(actor_scope& scope, request_gate& gate, caf::actor_addr child)
+caf_feeder::caf_feeder(actor_scope& scope, request_gate& gate,
+                       std::shared_ptr<task_batcher> to_host, caf::actor_addr child)
     : scope_(scope),
       gate_(gate),
       system_(scope.host().system()),
-      host_(scope.host().address()),
+      to_host_(std::move(to_host)),
       child_(std::move(child)),
       name_(scope.host().name()),
       waiting_(scope, [this] { reject_overdue(); }) {}
 
 template <class F>
 void caf_feeder::in_host(F f) const {
-  post(caf::actor_cast<caf::actor>(host_), task{std::move(f)});
+  to_host_->add(task{std::move(f)});
 }
 
 // -- In the host

@@ -23,6 +23,7 @@
 /// time.
 
 #include "actors/application/plain/request_gate.hpp"
+#include "actors/application/plain/task_batcher.hpp"
 #include "actors/application/plain/waiting_requests.hpp"
 #include "runtime/caf/callback_actor.hpp"
 #include "runtime/core/calls/running_work.hpp"
@@ -39,7 +40,8 @@ class caf_feeder : public std::enable_shared_from_this<caf_feeder> {
  public:
   /// The host of `scope` and `gate` must call close() before it ends. The callbacks of the child
   /// may keep this object beyond that.
-  caf_feeder(actor_scope& scope, request_gate& gate, caf::actor_addr child);
+  caf_feeder(actor_scope& scope, request_gate& gate, std::shared_ptr<task_batcher> to_host,
+             caf::actor_addr child);
 
   /// Sends `content`, which holds `bytes` of memory, to the child in the turn of the current
   /// request. Passes the response to `on_reply` in the host, unless it is an error. Call in the
@@ -80,9 +82,8 @@ class caf_feeder : public std::enable_shared_from_this<caf_feeder> {
   actor_scope& scope_;
   request_gate& gate_;
   caf::actor_system& system_;
-  // Weak, because a test's object outlives its actor system.
-  const caf::actor_addr host_;
-  const caf::actor_addr child_;
+  const std::shared_ptr<task_batcher> to_host_;
+  const caf::actor_addr child_;  ///< Weak, because a test's object outlives its actor system.
   const std::string name_;
   /// The start of the present round, if there is one. Only for the host.
   std::optional<time_point> busy_since_;

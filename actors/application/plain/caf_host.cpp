@@ -10,6 +10,7 @@
 
 #include "actors/application/plain/actor_host.hpp"
 #include "actors/application/plain/caf_feeder.hpp"
+#include "actors/application/plain/task_batcher.hpp"
 #include "runtime/node/crashes/parking.hpp"
 
 #include <caf/send.hpp>
@@ -83,8 +84,7 @@ caf::actor caf_link::make_handle(starter start) const {
     // The call starts on the event loop, for the caller of the request that the sender is handling.
     // A host that has ended or has lost its lease drops the task, and the destructor of the
     // caf_call then sends the rejection.
-    post(caf::actor_cast<caf::actor>(link.host),
-         task{continue_current_work(*link.node, std::move(start_call))});
+    link.to_host->add(task{continue_current_work(*link.node, std::move(start_call))});
   });
 }
 
@@ -146,7 +146,7 @@ caf::actor caf_link::make_instance_handle(call_address of, starter start) const 
 
   // This task precedes those of the handle's messages.
   const auto bind = [target = object, of = std::move(of), bound] { target->bind(of, bound); };
-  post(caf::actor_cast<caf::actor>(host), task{continue_current_work(*node, bind)});
+  to_host->add(task{continue_current_work(*node, bind)});
   return handle;
 }
 
@@ -166,10 +166,11 @@ void caf_host::bind(call_address of, const std::shared_ptr<instance_handle>& han
 
 void caf_host::start() {
   auto& host = scope("start()").host();
-  link_ = {&host.system(), host.node().ports.loop, host.address(), this, &host.node()};
+  const auto to_host = std::make_shared<task_batcher>(*scope_);
+  link_ = {&host.system(), host.node().ports.loop, to_host, this, &host.node()};
   const auto child = spawn_({node().name, start_context(), link_});
   if (!child) throw std::invalid_argument{"the function has spawned no CAF actor"};
-  feeder_ = std::make_shared<caf_feeder>(*scope_, *gate_, child.address());
+  feeder_ = std::make_shared<caf_feeder>(*scope_, *gate_, to_host, child.address());
   gate_->on_clear([feeder = feeder_] { feeder->close(); });
 
   // The child ends with its host. It gets two kills, one with high and one with normal priority.
@@ -187,15 +188,13 @@ void caf_host::start() {
                          may_quit = !takes_requests_](const caf::error& reason) {
     const bool has_quit = !reason || reason == caf::exit_reason::normal;
     if (has_quit && may_quit)
-      return post(caf::actor_cast<caf::actor>(link.host),
-                  task{[&host] { static_cast<actor_host&>(host).report_finished(); }});
+      return link.to_host->add(task{[&host] { static_cast<actor_host&>(host).report_finished(); }});
     const auto text = has_quit ? "the CAF actor has quit" : exit_reason_text(*link.system, reason);
     // The host must first learn which request was in its handler, from the ping behind that
     // request. CAF 1.x rejects the waiting messages only after this function, so a further ping
     // waits for that.
     ask_caf_actor(*link.system, ended, make_ping(), [link, text](const caf::message&) {
-      post(caf::actor_cast<caf::actor>(link.host),
-           task{[text] { throw std::runtime_error{text}; }});
+      link.to_host->add(task{[text] { throw std::runtime_error{text}; }});
     });
   });
 

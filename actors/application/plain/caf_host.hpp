@@ -11,7 +11,6 @@
 
 #include "runtime/caf/callback_actor.hpp"
 
-#include <caf/actor_addr.hpp>
 #include <caf/actor_cast.hpp>
 
 #include <optional>
@@ -89,6 +88,7 @@ bool call_listed(list<Requests...>, Args&... args) {
 
 class caf_feeder;
 class caf_host;
+class task_batcher;
 
 /// Reaches a caf_host from any thread.
 struct caf_link {
@@ -100,8 +100,8 @@ struct caf_link {
 
   caf::actor_system* system = nullptr;
   actor_loop* loop = nullptr;
-  caf::actor_addr host = {};
-  // These two are valid only in a task of `host`.
+  std::shared_ptr<task_batcher> to_host = {};
+  // These two are valid only in a task of the host.
   caf_host* object = nullptr;
   const node_context* node = nullptr;
 };

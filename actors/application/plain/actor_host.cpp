@@ -122,8 +122,7 @@ void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
   else
     queue_.clear();  // The dropped message may be the scheduler's turn, which would not come again.
   after_message();
-  // Announce the end of the start. The gate alone cannot tell, because around a CAF actor it is
-  // also closed during each request. An actor that has answered has certainly started.
+  // Announce the end of the start. An actor that has answered has certainly started.
   if (is_starting_ && (is_ready() || has_answered)) announce(/*is_live=*/true);
 }
 
@@ -145,7 +144,7 @@ void actor_host::admit(const std::shared_ptr<actor_request>& request) {
   const bool is_from_actor = user == 0;
 
   // The call of an actor runs at once, unless it would overtake queued requests. Requests to a CAF
-  // actor never queue here, because the gate paces them, and they do not run on the event loop.
+  // actor never queue here, because its feeder paces them, and they do not run on the event loop.
   if (receiver_.is_caf_actor || (is_from_actor && queued_count_ == 0))
     return handle_request(request);
 

@@ -409,5 +409,111 @@ TEST(CafActors, ChargeWaitingRemoteRequestsToTheNodeAndShareTheRoomAmongUsers) {
   EXPECT_EQ(charged(), 0u);
 }
 
+TEST(CafActors, GetNoWaitingRequestWhoseClientHasDisconnected) {
+  us::simulated_cluster cluster{
+      {.seed = us::test_seed()},
+      us::app{.name = "adders", .actors = {us::on_each_node<adder>("adder", slow_echo, 1500ms)}}};
+  cluster.advance(3s);
+  const us::test::outside_call staying{cluster.node("a"), "adder", "a", "ann", 1};
+  const us::test::outside_call leaving{cluster.node("a"), "adder", "a", "ann", 2};
+  const auto first = staying.send<Add, Add>(amount_of(1));
+  const auto second = leaving.send<Add, Add>(amount_of(2));
+  cluster.advance(10ms);
+  leaving.disconnect();
+  cluster.advance(5s);
+  EXPECT_TRUE(first.done());
+  EXPECT_THAT(second.error_message(), testing::HasSubstr("was busy until the request timed out"));
+}
+
+/// Requests that arrive together, so that the CAF actor's own thread takes one after the other.
+class CafBursts : public testing::Test {
+ protected:
+  using hook = std::function<void(caf::event_based_actor*, const us::caf_context&, int amount)>;
+
+  /// Runs `on_request` in each handler. The message `true` runs it with the amount 0.
+  static caf::behavior echo(caf::event_based_actor* self, const us::caf_context& context,
+                            CafBursts* test) {
+    return {[self, context, test](const number& add) {
+              test->handled.push_back(add->getAmount());
+              test->on_request(self, context, add->getAmount());
+              return add;
+            },
+            [self, context, test](bool) { test->on_request(self, context, 0); }};
+  }
+
+  /// Sends the amounts from 1 to `count`, from the singleton's own node.
+  void send_burst(int count) {
+    cluster.advance(5s);
+    const auto burst = [this, count](puppet& self) {
+      for (int i = 1; i <= count; ++i)
+        calls.push_back(self.call<Add>(us::ref<adder>{}, amount_of(i)));
+    };
+    const auto node = cluster.singleton_node("adder");
+    cluster.client_at(node).call<Play>(us::ref<puppet>{node}, request_for(scripts, burst));
+    cluster.advance(10s);
+  }
+  /// Expects that no request has run twice, and that exactly the others are rejected.
+  void expect_true_outcomes() const {
+    for (int amount = 1; const auto& each : calls) {
+      EXPECT_EQ(std::ranges::count(handled, amount), each.rejected() ? 0 : 1) << amount;
+      ++amount;
+    }
+  }
+
+  std::vector<int> handled;
+  hook on_request = [](auto*, const auto&, int) {};
+  std::vector<us::call_result<Add>> calls;
+  script_list scripts = std::make_shared<std::vector<script>>();
+  us::simulated_cluster cluster{
+      {.seed = us::test_seed()},
+      us::app{.name = "bursts",
+              .actors = {us::on_one_node<adder>("adder", echo, us::caf_context{}, this),
+                         us::on_each_node<puppet>("puppet", scripts)}}};
+};
+
+TEST_F(CafBursts, KeepTheirOrderOverSeveralRounds) {
+  send_burst(250);
+  EXPECT_EQ(handled.size(), 250u);
+  EXPECT_TRUE(std::ranges::is_sorted(handled));
+  for (int amount = 1; const auto& each : calls) EXPECT_EQ(each.reply().getAmount(), amount++);
+}
+
+TEST_F(CafBursts, BlameEachRequestForItsHandlerAndNoneForTheActorsOwnMessages) {
+  std::vector<std::uint64_t> keys;
+  on_request = [&](caf::event_based_actor* self, const auto&, int amount) {
+    keys.push_back(us::current_work().subject.key);
+    if (amount != 0) self->send(self, true);
+  };
+  send_burst(2);
+  ASSERT_THAT(keys, ElementsAre(testing::Ne(0u), 0u, testing::Ne(0u), 0u));
+  EXPECT_NE(keys[0], keys[2]);
+}
+
+TEST_F(CafBursts, GiveTheUnstartedRequestsBackWhenTheActorEnds) {
+  cluster.allow_failure("broken");
+  on_request = [](auto*, const auto&, int amount) {
+    if (amount == 3) throw std::runtime_error{"broken"};
+  };
+  send_burst(6);
+  EXPECT_TRUE(calls[1].done());
+  EXPECT_EQ(std::ranges::count_if(calls, &us::call_result<Add>::unknown), 1);
+  expect_true_outcomes();
+}
+
+TEST_F(CafBursts, StopAtTheEndOfTheLease) {
+  int without_lease = 0;
+  std::shared_ptr<const us::singleton_lease> revoked;
+  on_request = [&](auto*, const us::caf_context& context, int amount) {
+    if (context.start.lease == revoked) ++without_lease;
+    if (amount != 2) return;
+    revoked = context.start.lease;
+    std::const_pointer_cast<us::singleton_lease>(revoked)->revoke();
+  };
+  send_burst(6);
+  EXPECT_EQ(without_lease, 0);
+  EXPECT_TRUE(calls[1].unknown()) << "no reply leaves an instance without its lease";
+  expect_true_outcomes();
+}
+
 }  // namespace
 }  // namespace plain::caf_actors

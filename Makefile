@@ -246,8 +246,9 @@ benchmarks:
 	@cmake --build $(RELEASE_BUILD) -j $(JOBS) --target benchmarks
 
 # RESTATE is the directory of `npm install @restatedev/restate-server @restatedev/restate-sdk`. Without it, Restate is left out.
+# BASELINE is the kv of another build, such as that of release 0.1.0, whose CPU time is then measured too.
 bench: benchmarks
-	@tests/bench/report.py $(RELEASE_BUILD) $(if $(RESTATE),--restate $(RESTATE))
+	@tests/bench/report.py $(RELEASE_BUILD) $(if $(RESTATE),--restate $(RESTATE)) $(if $(BASELINE),--baseline $(BASELINE))
 
 format:
 	@cmake/install-packages.sh clang-format

@@ -27,22 +27,30 @@ def number(value):
     return f"{value:,.0f}" if value >= 10 else f"{value:.1f}" if value >= 2 else f"{value:.2f}"
 
 
-def print_table(title, rows, rounds=1):
+def print_table(title, rows, rounds=1, goals=None):
     """`rows` maps a name to a function that returns the figures by their columns. With several rounds, each cell has the median,
-    and the first column also has the range. Returns the figures of each run, by the name of the row."""
+    and the first column also has the range. `goals` maps the names of some rows to the text of a further column. Returns the
+    figures of each run, by the name of the row."""
     results = {name: [] for name in rows}
     for _ in range(rounds):
         for name, measure in rows.items():
             results[name].append(measure())
+    print_results(title, results, goals)
+    return results
+
+
+def print_results(title, results, goals=None):
     columns = list(next(iter(results.values()))[0])
-    print(f"\n| {title} | {' | '.join(columns)} |\n|{'---|' * (len(columns) + 1)}")
+    heads = [title, *columns, *(["goal"] if goals else [])]
+    print(f"\n| {' | '.join(heads)} |\n|{'---|' * len(heads)}")
     for name, runs in results.items():
         values = [[run[column] for run in runs] for column in columns]
         cells = [number(statistics.median(each)) for each in values]
-        if rounds > 1:
+        if len(runs) > 1:
             cells[0] += f" ({number(min(values[0]))} to {number(max(values[0]))})"
+        if goals:
+            cells.append(goals.get(name, ""))
         print(f"| {name} | {' | '.join(cells)} |", flush=True)
-    return results
 
 
 # -- The key-value stores. Each context yields a function that runs a load for some seconds. --
@@ -61,11 +69,12 @@ def load_generator(program, ports, *words):
 
 
 @contextlib.contextmanager
-def kv_cluster(replication, partitions):
+def kv_cluster(replication, partitions, program=None):
     """Yields the cluster and the ports for its clients: that of the leader if there is only one, and all otherwise."""
     has_one_leader = replication == "leader-follower" and partitions == 1
     settings = f'profile = "lan"\n[service.kv]\nreplication = "{replication}"\nacknowledge = "quorum"\npartitions = {partitions}'
-    with Cluster(options.build / "bin/kv", settings, redis=True, node_settings={"a": "priority = 2"} if has_one_leader else {}) as cluster:
+    priorities = {"a": "priority = 2"} if has_one_leader else {}
+    with Cluster(program or options.build / "bin/kv", settings, redis=True, node_settings=priorities) as cluster:
         cluster.start("abc")
         cluster.wait_until_ready()
         if replication == "leader-follower":
@@ -127,25 +136,34 @@ def patterns():
     print_table("replication, partitions", {"{}, {}".format(*row): functools.partial(measure_store, running_kv, *row) for row in rows})
 
 
-def measure_cost(command, value_bytes, clients, partitions):
-    with kv_cluster("leader-follower", partitions) as (cluster, ports):
+def cpu_us_per_command(program, command, value_bytes, clients, partitions):
+    with kv_cluster("leader-follower", partitions, program) as (cluster, ports):
 
         def run(name, count):
-            words = f"redis-benchmark -q -t {name} -d {value_bytes} -r 100 -n {count // len(ports)} -c {clients // len(ports)} -p"
-            runs = [subprocess.Popen([*words.split(), str(port)], stdout=subprocess.DEVNULL) for port in ports]
+            words = f"redis-benchmark -q -t {name} -d {value_bytes} -r 100 -n {count // len(ports)}"
+            runs = [subprocess.Popen(f"{words} -c {(clients + i) // len(ports)} -p {port}".split(), stdout=subprocess.DEVNULL)
+                    for i, port in enumerate(ports)]
             if any([each.wait() for each in runs]):
                 sys.exit(f"some requests failed: {words}")
 
         run("set", 1500)
         count, before = 30_000, sum(map(cluster.cpu_seconds, "abc"))
         run(command, count)
-        return {"CPU time, µs": (sum(map(cluster.cpu_seconds, "abc")) - before) / count * 1e6}
+        return (sum(map(cluster.cpu_seconds, "abc")) - before) / count * 1e6
+
+
+def measure_cost(*load):
+    own = cpu_us_per_command(options.build / "bin/kv", *load)
+    if not options.baseline:
+        return {"CPU time, µs": own}
+    baseline = cpu_us_per_command(options.baseline, *load)
+    return {"CPU time, µs": own, "baseline": baseline, "ratio": own / baseline}
 
 
 def costs():
-    rows = (("set", 128, 384, 12), ("get", 128, 50, 1), ("get", 65536, 50, 1))
-    print_table("command, bytes, clients, partitions",
-                {", ".join(map(str, row)): functools.partial(measure_cost, *row) for row in rows}, options.rounds)
+    rows = (("set", 128, 64, 12), ("set", 128, 384, 12), ("get", 128, 50, 1), ("get", 65536, 50, 1))
+    print_table("command, bytes, clients, partitions", {", ".join(map(str, row)): functools.partial(measure_cost, *row) for row in rows},
+                options.rounds, options.baseline and {"set, 128, 64, 12": "0.75 of release 0.1.0"})
 
 
 def counts():
@@ -319,22 +337,26 @@ def plot():
     print(f"The plot is {options.build}/latency.svg.")
 
 
-# -- Plain actors --
+# -- Actors --
 
 
-def rates_of_calls(text):
-    rates = re.findall(r"^RATE (\w+) (\d+) (\d+) 0$", text, re.MULTILINE)
-    if len(rates) != 4:
+def phases_in(text):
+    """Returns the calls per second and the CPU time of a call in µs, by the style, the calls in flight and the bytes of a phase."""
+    lines = re.findall(r"^RATE (\w+) (\d+) (\d+) (\S+) (\S+) (\d+)$", text, re.MULTILINE)
+    if not lines or any(failed != "0" for *_, failed in lines):
         sys.exit(f"some calls failed: {text}")
-    places = {"local": "within a node", "remote": "between two nodes"}
-    return {f"{places[where]}, {window} in flight": float(rate) for where, window, rate in rates}
+    return {(style, int(window), int(size)): (float(rate), float(cpu_ns) / 1000) for style, window, size, rate, cpu_ns, _ in lines}
 
 
-def measure_plain_actors():
+def measure_actors():
     with Cluster(options.build / "tests/actor_calls", 'profile = "lan"', "ab") as cluster:
         cluster.start("ab")
-        wait_for("the last phase", lambda: "RATE remote 100" in cluster.output("a"), interval_s=1)
-        return rates_of_calls(cluster.output("a"))
+        cluster.wait_until("the last phase", lambda: "\nDONE\n" in cluster.output("a"), interval_s=1)
+        return phases_in(cluster.output("a"))
+
+
+def measure_caf():
+    return phases_in(output_of(options.build / "tests/actor_calls", "caf"))
 
 
 def measure_erlang():
@@ -348,11 +370,32 @@ def measure_erlang():
             wait_for("epmd", lambda: "up and running" in names())
             with running_processes([f"{erl} -name s@127.0.0.1 -eval calls:server()"]):
                 wait_for("Erlang's server", lambda: "name s " in names())
-                return rates_of_calls(output_of(*erl.split(), "-name", "c@127.0.0.1", "-eval", "calls:client('s@127.0.0.1')"))
+                return phases_in(output_of(*erl.split(), "-name", "c@127.0.0.1", "-eval", "calls:client('s@127.0.0.1')"))
 
 
 def actors():
-    print_table("calls per second", {"plain actors": measure_plain_actors, "Erlang's `gen_server:call`": measure_erlang}, options.rounds)
+    runs = [measure_actors() | measure_erlang() | measure_caf() for _ in range(options.rounds)]
+
+    def table(title, figures, windows, goals=None):
+        """Passes `figures` a run's rates and CPU times of one row, each by their styles."""
+        of_row = lambda run, row, index: {style: values[index] for (style, *key), values in run.items() if key == row}
+        print_results(title, {f"{size}, {window}": [figures(of_row(run, [window, size], 0), of_row(run, [window, size], 1)) for run in runs]
+                              for size in (128, 16384) for window in windows}, goals)
+
+    def within_a_node(rate, _):
+        return {"plain actors": rate["callbacks"], "with coroutines": rate["coroutines"], "Erlang": rate["erlang"], "CAF": rate["caf"],
+                "ratio to Erlang": rate["callbacks"] / rate["erlang"], "ratio to CAF": rate["callbacks"] / rate["caf"]}
+
+    def between_nodes(rate, _):
+        return {"plain actors": rate["remote"], "Erlang": rate["erlang_remote"], "ratio": rate["remote"] / rate["erlang_remote"]}
+
+    def through_a_handle(_, cpu_us):
+        return {"through a handle": cpu_us["handle"], "CAF alone": cpu_us["caf"], "ratio": cpu_us["handle"] / cpu_us["caf"]}
+
+    table("calls per second within a node: bytes, in flight", within_a_node, (1, 100),
+          {"128, 1": "2 to Erlang, 1 to CAF", "128, 100": "2 to Erlang"})
+    table("calls per second between nodes: bytes, in flight", between_nodes, (1, 100))
+    table("CPU time of a call between CAF actors, µs: bytes, in flight", through_a_handle, (100,), {"128, 100": "20"})
 
 
 # -- Failover, memory and restarts --
@@ -401,6 +444,7 @@ path = lambda text: pathlib.Path(text).resolve()
 parser.add_argument("build", type=path, help="the build directory, after `make benchmarks`")
 parser.add_argument("--sections", nargs="+", choices=SECTIONS, default=SECTIONS)
 parser.add_argument("--restate", type=path, help="the directory of `npm install @restatedev/restate-server @restatedev/restate-sdk`")
+parser.add_argument("--baseline", type=path, help='the kv of another build, which takes turns with this one in the section "costs"')
 parser.add_argument("--rounds", type=int, default=3, help="the runs of each system in a comparison")
 parser.add_argument("--seconds", type=int, default=30, help="the length of a run at full load")
 options = speed.options = parser.parse_args()

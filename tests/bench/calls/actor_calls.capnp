@@ -3,4 +3,5 @@
 
 struct Ping { payload @0 :Data; }
 struct Pong { payload @0 :Data; }
+struct Measure { bytes @0 :UInt32; }
 struct Repeat { count @0 :UInt32; }

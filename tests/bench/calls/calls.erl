@@ -1,4 +1,5 @@
-%% The peer of actor_calls.cpp: gen_server:call with 128 bytes and a timeout, from 1 and from 100 processes.
+%% The peer of actor_calls.cpp: gen_server:call with a timeout, from 1 and from 100 processes. It prints the same lines, without
+%% the CPU time. Within a node, Erlang passes a binary of either size by reference.
 -module(calls).
 -export([server/0, client/1, init/1, handle_call/3]).
 
@@ -9,14 +10,18 @@ server() -> gen_server:start({local, echo}, ?MODULE, [], []), io:format("ready~n
 client(Node) ->
     server(),
     pong = net_adm:ping(Node),
-    [phase(Where, To, W) || {Where, To} <- [{local, echo}, {remote, {echo, Node}}], W <- [1, 100]],
+    Receivers = [{erlang, echo}, {erlang_remote, {echo, Node}}],
+    [phase(Style, To, Window, Bytes) || Bytes <- [128, 16384], {Style, To} <- Receivers, Window <- [1, 100]],
     halt().
 
-phase(Where, To, Window) ->
+phase(Style, To, Window, Bytes) ->
     Self = self(),
-    End = erlang:monotonic_time(millisecond) + 1000,
-    Callers = [spawn(fun() -> Self ! loop(To, <<0:1024>>, End, 0) end) || _ <- lists:seq(1, Window)],
-    io:format("RATE ~w ~w ~w 0~n", [Where, Window, lists:sum([receive N -> N end || _ <- Callers])]).
+    Payload = binary:copy(<<0>>, Bytes),
+    Start = erlang:monotonic_time(millisecond),
+    Callers = [spawn(fun() -> Self ! loop(To, Payload, Start + 500, 1) end) || _ <- lists:seq(1, Window)],
+    Calls = lists:sum([receive N -> N end || _ <- Callers]),
+    Rate = Calls * 1000 div (erlang:monotonic_time(millisecond) - Start),
+    io:format("RATE ~w ~w ~w ~w 0 0~n", [Style, Window, Bytes, Rate]).
 
 loop(To, Payload, End, N) ->
     gen_server:call(To, Payload, 5000),

@@ -104,7 +104,7 @@ void actor_request::finish(attempt_outcome&& outcome, answer_source source) {
 
 void actor_request::finish_on_loop(attempt_outcome&& outcome) {
   if (fails_instead(outcome) || !mark_ended(outcome)) return;
-  end_actor_request(proxy_, attempt_, std::move(outcome), source_);
+  end_actor_request(std::exchange(proxy_, nullptr), attempt_, std::move(outcome), source_);
   if (on_end_) on_end_();
 }
 

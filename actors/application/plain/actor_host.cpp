@@ -176,6 +176,19 @@ std::size_t actor_reply_bytes_max(const node_context& node) {
   return node.entity_host->handler_bytes_max() / 2 * 5;
 }
 
+/// Ends `request` with a reply, on any thread. In an actor's callback, that needs no message.
+/// Within a handler, which a current budget reveals, the proxy's work would count against that
+/// handler.
+void finish_with_reply(actor_request& request, std::string&& reply) {
+  attempt_outcome outcome{std::in_place};
+  outcome->kind = outcome_kind::done;
+  outcome->reply = std::move(reply);
+  if (running_actor != nullptr && request_budget::current() == nullptr)
+    request.finish_on_loop(std::move(outcome));
+  else
+    request.finish(std::move(outcome));
+}
+
 /// Returns the function with which a responder completes `request`.
 deferred_reply make_deferred_reply(std::shared_ptr<actor_request> request, std::size_t bytes_max) {
   return [request = std::move(request), bytes_max](response_kind kind, std::string content,
@@ -187,7 +200,7 @@ deferred_reply make_deferred_reply(std::shared_ptr<actor_request> request, std::
     if (content.size() > bytes_max)
       return request->finish(call_outcome{outcome_kind::unknown, message::Reason::OUT_OF_MEMORY,
                                           too_large_message(content.size(), bytes_max)});
-    request->finish(call_outcome{.kind = outcome_kind::done, .reply = std::move(content)});
+    finish_with_reply(*request, std::move(content));
   };
 }
 
@@ -415,7 +428,6 @@ void actor_host::run_part(actor_request& request, const request_body& body,
                           kj::FunctionParam<bool()> part) {
   std::optional<request_budget> budget{
       std::in_place, request_limits{.bytes_max = actor_reply_bytes_max(node())}, &reply.message};
-  attempt_outcome outcome;
   try {
     bool has_ended = false;
     budget->run([&] { has_ended = part(); });
@@ -427,8 +439,6 @@ void actor_host::run_part(actor_request& request, const request_body& body,
     // A coroutine may have been resumed by an awaitable of the application, and then has written
     // its reply outside run_part(). Check the reply's size now.
     if (handler.is_coroutine) budget->check_message(reply.message, reply.bytes.size());
-    outcome.emplace().reply = std::move(reply.bytes);
-    outcome->kind = outcome_kind::done;
   } catch (...) {
     // A rejection promises that nothing has changed. If a bug or a limit has stopped the handler
     // halfway, the object keeps the changes so far, so the outcome is unknown.
@@ -446,13 +456,7 @@ void actor_host::run_part(actor_request& request, const request_body& body,
   }
   budget.reset();
   has_answered = true;
-
-  // finish_on_loop() saves a message by calling the proxy directly. That is not allowed if this
-  // part runs inside another handler, which a current budget reveals.
-  if (request_budget::current())
-    request.finish(std::move(outcome));
-  else
-    request.finish_on_loop(std::move(outcome));
+  finish_with_reply(request, std::move(reply.bytes));
 }
 
 /// One timer serves all handlers. It is never more than a request timeout away, so no handler that

@@ -2,7 +2,8 @@
 /// Passes tasks from the thread of an ordinary CAF actor to its host, in order.
 ///
 /// A CAF message costs as much as a small task. The tasks that come while the host has not caught
-/// up therefore share one message. They have no order with the host's other messages.
+/// up therefore share messages. A task still runs before any message that is sent after it, such as
+/// the one that stops the host.
 
 #include "actors/application/plain/actor_scope.hpp"
 
@@ -24,56 +25,53 @@ class task_batcher : public std::enable_shared_from_this<task_batcher> {
   /// Runs `work` in the host, or destroys it if the host has ended or has lost its lease.
   /// Thread-safe.
   void add(task work) {
-    // This may become the last owner of the batch, whose tasks must not end under the lock.
-    std::shared_ptr<batch> current;
+    // This may become the last owner of the queue, whose tasks must not end under the lock.
+    std::shared_ptr<task_queue> queue;
     std::unique_lock lock{mutex_};
-    current = open_.lock();
-    const bool is_first = current == nullptr;
-    if (is_first) {
-      current = std::make_shared<batch>();
-      open_ = current;
+    queue = queue_.lock();
+    if (!queue) {
+      queue = std::make_shared<task_queue>();
+      queue_ = queue;
     }
-    current->added.push_back(std::move(work));
+    queue->tasks.push_back(std::move(work));
+    const bool needs_message = queue->room == 0;
+    if (needs_message) queue->room = tasks_per_message;
+    --queue->room;
     lock.unlock();
-    if (is_first) schedule(current);
+
+    if (needs_message)
+      post(caf::actor_cast<caf::actor>(host_),
+           task{[self = shared_from_this(), queue] { self->run(*queue); }});
   }
 
  private:
-  /// Belongs to a message to the host, so that a host that drops the message destroys the tasks.
-  struct batch {
-    std::deque<task> added;  ///< Guarded by the mutex.
-    std::deque<task> taken;  ///< Only for the host. These precede `added`.
+  /// A task starts or ends one call, so this many take about as long as a slice of the event loop.
+  static constexpr int tasks_per_message = 32;
+
+  /// Belongs to the messages to the host, so that a host that drops them destroys the tasks.
+  struct task_queue {
+    std::deque<task> tasks;
+    int room = 0;  ///< How many further tasks the messages that have been sent will run.
   };
 
-  void schedule(const std::shared_ptr<batch>& tasks) {
-    post(caf::actor_cast<caf::actor>(host_),
-         task{[self = shared_from_this(), tasks] { self->run(tasks); }});
-  }
-
-  /// Runs the tasks for one slice of time, so that a flood of them does not delay the node.
-  void run(const std::shared_ptr<batch>& tasks) {
-    const auto end = scope_.host().now() + loop_actor::slice_length;
-    while (take_added(*tasks)) {
-      const auto next = std::move(tasks->taken.front());
-      tasks->taken.pop_front();
+  void run(task_queue& queue) {
+    for (int i = 0; i < tasks_per_message && scope_.may_act(); ++i) {
+      std::unique_lock lock{mutex_};
+      if (queue.tasks.empty()) {
+        queue.room = 0;
+        return;
+      }
+      const auto next = std::move(queue.tasks.front());
+      queue.tasks.pop_front();
+      lock.unlock();
       next();
-      if (scope_.host().now() >= end || !scope_.may_act()) return schedule(tasks);
     }
-  }
-
-  /// Refills `taken` if it is empty. Returns false if no task is left, and then closes the batch.
-  bool take_added(batch& tasks) {
-    if (!tasks.taken.empty()) return true;
-    const std::lock_guard lock{mutex_};
-    tasks.taken.swap(tasks.added);
-    if (tasks.taken.empty()) open_.reset();
-    return !tasks.taken.empty();
   }
 
   actor_scope& scope_;  ///< Valid only in the host.
   const caf::actor_addr host_;
   std::mutex mutex_;
-  std::weak_ptr<batch> open_;
+  std::weak_ptr<task_queue> queue_;
 };
 
 }  // namespace understudy::detail

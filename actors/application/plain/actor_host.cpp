@@ -487,17 +487,13 @@ void actor_host::expire_handlers() {
 /// Adds `request` to the open requests. Returns the function that removes it, on any thread.
 std::function<void()> actor_host::track_open(const std::shared_ptr<actor_request>& request) {
   open_requests_.emplace_hint(open_requests_.end(), ++last_open_request_, request);
-  return [this, host = address(), lifetime = &scope_.lifetime(), number = last_open_request_] {
-    // `host` keeps the memory of this object, so no later actor can have the same address.
-    if (running_actor == lifetime) return on_request_ended(number);
-    post(caf::actor_cast<caf::actor>(host), task{[this, number] { on_request_ended(number); }});
+  return [this, host = address(), number = last_open_request_] {
+    post(caf::actor_cast<caf::actor>(host), task{[this, number] {
+           open_requests_.erase(number);
+           has_answered = true;
+           quit_if_drained();
+         }});
   };
-}
-
-void actor_host::on_request_ended(std::uint64_t number) {
-  open_requests_.erase(number);
-  has_answered = true;
-  quit_if_drained();
 }
 
 // -- The life of the object
@@ -563,8 +559,8 @@ void actor_host::stop_object() {
   queue_.clear();
   gate_->clear();
   scope_.begin_stop();
-  // A long poll whose caller has given up would only hold up the stop. Its end changes the map.
-  for (const auto all = open_requests_; const auto& [number, each] : all)
+  // A long poll whose caller has given up would only hold up the stop.
+  for (const auto& [number, each] : open_requests_)
     if (const auto open = each.lock(); open && open->deadline() <= now())
       open->finish(call_outcome{outcome_kind::unknown, message::Reason::TIMED_OUT,
                                 receiver_.name + " on " + node().name + " did not reply in time"});

@@ -1,6 +1,7 @@
 #include "actors/replication/replica/change_feed.hpp"
 
 #include "actors/entity/entity_host.hpp"
+#include "actors/replication/replica/key_samples.hpp"
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/former_member.hpp"
@@ -149,21 +150,13 @@ bool change_feed::check_received_keys() {
   if (!next) return false;
   key_check_anchor_ = std::make_shared<change_feed*>(this);
   if (key_samples_) key_samples_->passed.insert(partition_.index);
-  (void)awaits_key_samples();  // A replica that is assigned later must not renew the doubt.
+  update_key_samples(*node_);
   if (*next != 0) check_keys_from(*next);
   return true;
 }
 
 bool change_feed::awaits_key_samples() const {
-  if (!key_samples_ || key_samples_->is_complete) return false;
-  const auto view = node_->view();
-  for (std::uint32_t i = 0; i < partition_.count; ++i) {
-    const auto* assigned = view->find_assignment(service_, i);
-    const bool is_local = assigned != nullptr && assigned->has_replica(node_->id);
-    if (is_local && !key_samples_->passed.contains(i)) return true;
-  }
-  key_samples_->is_complete = true;
-  return false;
+  return key_samples_ && !key_samples_->is_complete;
 }
 
 /// Returns the cursor of the next chunk, or nullopt if a key has failed.

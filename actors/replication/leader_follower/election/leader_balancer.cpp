@@ -118,7 +118,8 @@ bool reaches_voter_majority(const role_base& self, node_id node) {
 
 /// Returns true if `node` could take over now: it is reachable and in sync, and has disk space.
 bool is_eligible_leader(leader_actor* self, node_id node) {
-  if (node == self->node().id) return !self->log().is_full();
+  if (node == self->node().id)
+    return !self->log().is_full() && !self->store().feed->awaits_key_samples();
   const auto* f = self->state.find(node);
   if (f == nullptr || !f->counts_for_quorum() || f->disk.is_full()) return false;
   if (f->prefers_to_follow) return false;

@@ -37,6 +37,17 @@ bool has_successor(leader_actor* self) {
                              [&](const tracked_follower& f) { return can_take_over(self, f); });
 }
 
+/// Returns true if a live voter without `prefers_to_follow` can lead, now or once it has the
+/// rest of the log.
+bool has_willing_successor(leader_actor* self) {
+  return std::ranges::any_of(self->state.followers, [self](const tracked_follower& f) {
+    const bool has_replied =
+        self->now() - f.contact.last_reply_at() < self->node().timing.election_timeout_min;
+    const bool may_lead = f.is_voter() && f.counts_for_quorum() && !f.witness && !f.disk.is_full();
+    return has_replied && may_lead && !f.prefers_to_follow;
+  });
+}
+
 /// Keeps the local clients served while the disk is stuck at the index `durable`. Repeats itself
 /// until the disk advances.
 ///
@@ -87,8 +98,9 @@ void leadership_transfer::resume() {
 
   const auto next = leader_balancer::first_eligible(*self_, [&](node_id node) {
     const auto* f = self_->state.find(node);
-    const bool is_wanted = attempt_->target.is_none() || node == attempt_->target;
-    return f != nullptr && is_wanted && can_take_over(self_, *f);
+    if (f == nullptr || !can_take_over(self_, *f)) return false;
+    if (!attempt_->target.is_none()) return node == attempt_->target;
+    return !f->prefers_to_follow || !has_willing_successor(self_);
   });
   if (next.is_none()) return;
 
@@ -170,6 +182,10 @@ status leadership_transfer::start_to(node_id target, bool pinned) {
     return failure{errc::conflict, name + " is a witness: it stores no records and cannot lead"};
   if (f->disk.is_recovering())
     return failure{errc::conflict, name + " has lost its disk and has not caught up yet"};
+  if (f->prefers_to_follow && has_willing_successor(self_))
+    return failure{errc::conflict, name +
+                                       " has started with an empty disk, and still lacks other "
+                                       "partitions of the service: try again when it is ready"};
   if (f->disk.is_full()) return failure{errc::disk_full, "the disk of " + name + " is full"};
   const duration timeout = self_->node().timing.election_timeout_min;
   if (self_->now() - std::max(f->contact.last_reply_at(), self_->state.started_at) > timeout)

@@ -46,8 +46,13 @@ std::vector<replica_candidate> replica_tracker::reachable_candidates() const {
   return select_replica(reachable, {}).is_none() ? candidates() : reachable;
 }
 
-replica_id replica_tracker::executor() const {
+replica_id replica_tracker::executor(bool avoids_local) const {
   auto all = reachable_candidates();
+  if (avoids_local) {
+    auto others = all;
+    std::erase_if(others, [this](const auto& each) { return each.node == self_.node().id; });
+    if (!select_replica(others, {}).is_none()) all = std::move(others);
+  }
 
   // A ready local replica is selected anyway. Otherwise, avoid the slow ones among the ready.
   std::vector<node_id> ready;

@@ -24,8 +24,9 @@ class replica_tracker {
   /// `nodes` must outlive the tracker.
   replica_tracker(node_actor& self, const assignment& nodes);
 
-  /// Returns the replica for this node's requests, or none.
-  replica_id executor() const;
+  /// Returns the replica for this node's requests, or none. If `avoids_local` is true, any other
+  /// replica that serves is preferred.
+  replica_id executor(bool avoids_local) const;
   /// Returns the first ready replica of the preference list, otherwise the first degraded replica,
   /// or none. This replica runs the background work.
   node_id first_replica() const;

@@ -7,6 +7,7 @@
 // A client names the incarnation of the executor in each write.
 #include "actors/replication/multi_writer/routing/request_router.hpp"
 
+#include "actors/replication/replica/key_samples.hpp"
 #include "actors/replication/replica/requests/replies.hpp"
 
 #include <algorithm>
@@ -93,13 +94,18 @@ void request_router::update() {
   const auto& node = self_.node();
   if (!executor().is_none()) last_routed_at_ = self_.now();
 
+  // Even a degraded replica is better than one that may hide records.
+  const bool avoids_local =
+      awaits_key_samples(node, group_.service.name()) && local_.readiness == readiness::DEGRADED;
+
   // Build the new notice from the tracker. The change is graceful unless the previous executor has
   // crashed; executor() still returns that one while the arguments are evaluated.
   auto previous = std::exchange(
-      notice_, {.leader = tracker_.first_replica(),
-                .graceful = !tracker_.has_crashed(executor()),
-                .routing = replica_routing{tracker_.executor(), tracker_.running_replicas(),
-                                           group_.client_coordinates}});
+      notice_,
+      {.leader = tracker_.first_replica(),
+       .graceful = !tracker_.has_crashed(executor()),
+       .routing = replica_routing{tracker_.executor(avoids_local), tracker_.running_replicas(),
+                                  group_.client_coordinates}});
   auto& routing = *notice_.routing;
 
   // An exclusive local replica overrides the selection, even while it cannot serve.

@@ -495,6 +495,28 @@ TEST(ActorStop, SavesInSeveralStepsBeforeTheNextInstanceLoads) {
   }
 }
 
+/// Replies after a second, and then saves the amount.
+struct late_saver : us::actor {
+  using requests = us::list<Add>;
+  void on(Add::Reader, us::responder<Add> response) {
+    after(1s, [this, response] {
+      response.reply();
+      (void)call<Add>(us::ref<store>{"first"}, amount(7));
+    });
+  }
+};
+
+TEST(ActorStop, SendsTheCallThatFollowsItsLastReply) {
+  us::simulated_cluster cluster{{.seed = us::test_seed()},
+                                shop_with<late_saver>(placement::each_node)};
+  cluster.advance(3s);
+  const auto open = cluster.client_at("b").call<Add>(us::ref<late_saver>{"a"});
+  cluster.advance(100ms);
+  ASSERT_TRUE(cluster.node("a").stop());
+  EXPECT_TRUE(open.wait().done());
+  EXPECT_EQ(cluster.client_at("b").read(us::ref<store>{"first"}).wait().reply().getAmount(), 7);
+}
+
 TEST(ActorStop, IsCutOffAndLoggedIfItTakesTooLong) {
   for (const auto where : {placement::each_node, placement::one_node}) {
     us::simulated_cluster cluster{{.seed = us::test_seed()}, shop_with<saver>(where, 1h)};

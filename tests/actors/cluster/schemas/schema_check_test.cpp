@@ -567,9 +567,11 @@ struct filler : us::entity<Balance> {
   }
 };
 
-// The partition in which the new function looks for the cart is empty, and so arrives first.
-TEST_P(ChangedPartitioningOnAnEmptyDisk, HidesNoRecordWhileItsPartitionArrives) {
-  const us::cluster_options options{.nodes = 3, .partitions = 2, .replication = GetParam()};
+/// Starts node c empty and with another partition_by(), and queries it until it ends. The partition
+/// in which the new function looks for the cart is empty, and so arrives first. Restarts the node
+/// `restarted` meanwhile, unless that is null.
+void expect_no_hidden_cart(us::replication_pattern pattern, const char* restarted) {
+  const us::cluster_options options{.nodes = 3, .partitions = 2, .replication = pattern};
   us::simulated_cluster cluster{options, basket_app(false)};
   cluster.allow_failure("partition_by()");
   ASSERT_TRUE(cluster.wait_for_leader());
@@ -587,7 +589,7 @@ TEST_P(ChangedPartitioningOnAnEmptyDisk, HidesNoRecordWhileItsPartitionArrives) 
   cluster.advance(1s);
 
   for (const auto* source : {"a", "b"})
-    cluster.world().network().rules_for(source, "c").bytes_per_second = 1u << 20;
+    cluster.world().network().rules_for(source, "c").bytes_per_second = 1u << 15;
   auto& node = cluster.node("c");
   const auto config = us::simulated_config("shop", options);
   node.set_next_program(us::make_program(basket_app(true), config));
@@ -595,13 +597,26 @@ TEST_P(ChangedPartitioningOnAnEmptyDisk, HidesNoRecordWhileItsPartitionArrives) 
   node.restart_empty();
   queries_without_state = 0;
   const us::submit_options local{.reads = {.mode = us::read_policy::kind::local}};
-  for (int i = 0; i < 3000 && node.running(); ++i) {
+  for (int i = 0; i < 12'000 && node.running(); ++i) {
+    if (i == 400 && restarted != nullptr) {
+      (void)cluster.node(restarted).stop();
+      cluster.node(restarted).start();
+      if (!node.running()) break;
+    }
     (void)cluster.client_at("c").call<Balance>(
         cart, [](auto) {}, local);
     cluster.advance(5ms);
   }
   EXPECT_FALSE(node.running());
   EXPECT_EQ(queries_without_state, 0);
+}
+
+TEST_P(ChangedPartitioningOnAnEmptyDisk, HidesNoRecordWhileItsPartitionArrives) {
+  expect_no_hidden_cart(GetParam(), /*restarted=*/nullptr);
+}
+
+TEST_P(ChangedPartitioningOnAnEmptyDisk, HidesNoRecordWhileAnotherNodeRestarts) {
+  for (const auto* restarted : {"a", "b"}) expect_no_hidden_cart(GetParam(), restarted);
 }
 
 TEST(ChangedPartitioningOfOneKeyAmongMany, EndsANodeWithAnEmptyDisk) {

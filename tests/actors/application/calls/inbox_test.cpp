@@ -1,6 +1,7 @@
 // Tests what the inboxes of plain actors promise to the calls within one node.
 #include <understudy/simulated_cluster.hpp>
 
+#include "runtime/node/context.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
 #include "tests/actors/application/plain/puppet.hpp"
 

@@ -571,7 +571,13 @@ struct filler : us::entity<Balance> {
 /// in which the new function looks for the cart is empty, and so arrives first. Restarts the node
 /// `restarted` meanwhile, unless that is null.
 void expect_no_hidden_cart(us::replication_pattern pattern, const char* restarted) {
-  const us::cluster_options options{.nodes = 3, .partitions = 2, .replication = pattern};
+  const auto send_slow_snapshots = [](us::cluster_config& config) {
+    config.log.segment_bytes = config.log.snapshot_bytes = 64u << 10;
+    config.log.retain_bytes = 0;
+    config.log.snapshot_rate = 64u << 10;
+  };
+  const us::cluster_options options{
+      .nodes = 3, .partitions = 2, .replication = pattern, .configure = send_slow_snapshots};
   us::simulated_cluster cluster{options, basket_app(false)};
   cluster.allow_failure("partition_by()");
   ASSERT_TRUE(cluster.wait_for_leader());
@@ -583,13 +589,11 @@ void expect_no_hidden_cart(us::replication_pattern pattern, const char* restarte
   const auto fill = [](auto out) { out.setAmount(1); };
   ASSERT_TRUE(cluster.client_at("a").call<Pay<OldOptions>>(cart, fill).wait().done());
   for (int i = 0; i < 600; ++i) {
-    const us::ref<basket> other{key_in_large_partition(std::string(200, 'k') + std::to_string(i))};
+    const us::ref<basket> other{key_in_large_partition(std::string(900, 'k') + std::to_string(i))};
     ASSERT_TRUE(cluster.client_at("a").call<Pay<OldOptions>>(other, fill).wait().done());
   }
-  cluster.advance(1s);
+  cluster.advance(15s);
 
-  for (const auto* source : {"a", "b"})
-    cluster.world().network().rules_for(source, "c").bytes_per_second = 1u << 15;
   auto& node = cluster.node("c");
   const auto config = us::simulated_config("shop", options);
   node.set_next_program(us::make_program(basket_app(true), config));
@@ -597,15 +601,15 @@ void expect_no_hidden_cart(us::replication_pattern pattern, const char* restarte
   node.restart_empty();
   queries_without_state = 0;
   const us::submit_options local{.reads = {.mode = us::read_policy::kind::local}};
-  for (int i = 0; i < 12'000 && node.running(); ++i) {
-    if (i == 400 && restarted != nullptr) {
+  for (int i = 0; i < 3000 && node.running(); ++i) {
+    if (i == 100 && restarted != nullptr) {
       (void)cluster.node(restarted).stop();
       cluster.node(restarted).start();
       if (!node.running()) break;
     }
     (void)cluster.client_at("c").call<Balance>(
         cart, [](auto) {}, local);
-    cluster.advance(5ms);
+    cluster.advance(20ms);
   }
   EXPECT_FALSE(node.running());
   EXPECT_EQ(queries_without_state, 0);

@@ -54,8 +54,14 @@ class rollback_drill {
     if (!suits_all_machines(good_)) return {};
     if (random_.bernoulli(0.5) && !apply_file(good_)) return {};
     cluster_.database_is_up_at = cluster_.world().now() + random_.between(0s, 20s);
-    const auto members = cluster_.members();
-    for (auto& [name, each] : cluster_.machines) each.file.shared = good_.shared;
+    auto members = cluster_.members();
+    for (auto& [name, each] : cluster_.machines) {
+      each.file.shared = good_.shared;
+      // A node that has just joined runs before any view lists it.
+      const bool is_listed = std::ranges::count(members, name) > 0;
+      if (!is_listed && !each.is_lost && cluster_.world().node(name).running())
+        members.push_back(name);
+    }
     for (const auto& name : members) cluster_.world().node(name).kill();
     for (const auto& name : members) cluster_.world().node(name).start();
 

@@ -2,6 +2,8 @@
 
 #include <understudy/service.hpp>
 
+#include "runtime/core/records/snapshots.hpp"
+
 #include <kj/encoding.h>
 
 #include <algorithm>
@@ -45,7 +47,8 @@ capnp::AnyPointer::Reader staged_state::current() {
 
 capnp::AnyPointer::Reader staged_state::read() {
   if (!is_edited_) return current();
-  if (!snapshots_) snapshots_.emplace(stored_bytes_.value_or(std::string_view{}), stored());
+  if (!snapshots_)
+    snapshots_ = std::make_shared<snapshots>(stored_bytes_.value_or(std::string_view{}), stored());
   return snapshots_->show(*builder_);
 }
 

@@ -9,7 +9,6 @@
 #include "runtime/core/calls/coroutine.hpp"
 #include "runtime/core/calls/principal.hpp"
 #include "runtime/core/calls/receiver_info.hpp"
-#include "runtime/core/records/snapshots.hpp"
 
 #include <capnp/any.h>
 #include <capnp/schema.h>
@@ -154,7 +153,7 @@ class staged_state {
   std::optional<edit_builder> builder_;                   ///< Exists while `is_edited_`.
   /// The replaced and deleted roots of `builder_`, which Cap'n Proto would otherwise zero.
   std::vector<capnp::Orphan<capnp::AnyPointer>> retired_;
-  std::optional<snapshots> snapshots_;  ///< Empty until a read follows an edit.
+  std::shared_ptr<snapshots> snapshots_;  ///< Null until a read follows an edit.
   bool is_edited_ = false;
   bool was_erased_ = false;
 };

@@ -16,8 +16,8 @@ namespace understudy {
 
 struct key_check {
   struct progress {
-    std::set<std::uint32_t> passed;  ///< The partitions whose sample has passed.
-    bool is_complete = false;        ///< True once that has held for all local replicas.
+    std::set<std::uint32_t> passed;  ///< The partitions that need no further sample.
+    bool is_complete = false;        ///< True while these include all of this node.
   };
 
   /// Returns why the program would not find `stored_key` in the partition, or an empty string.

@@ -61,10 +61,7 @@ class change_feed {
   /// sample because the order is that of the hashes, and the others follow in the background.
   /// @returns false if the sample has failed.
   bool check_received_keys();
-  /// Returns true until check_received_keys() has passed at all local replicas of the service. A
-  /// changed partition_by() may meanwhile look here for a key that another partition stores, so
-  /// another node's replica should execute the requests. If none can, this one must do it, or a
-  /// lost partition would stop the intact ones.
+  /// Returns true while another node should execute the requests. See key_samples.hpp.
   bool awaits_key_samples() const;
 
   /// Pins the current records as the content of `snapshot`, and cancels an earlier export. The

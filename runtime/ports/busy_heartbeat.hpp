@@ -48,6 +48,9 @@ class busy_heartbeat {
   /// Returns the most recent time at which `node`, which may be this node, was known to be alive
   /// but busy. Returns time_point{} if the node has never been busy.
   virtual time_point last_busy_at(node_id /*node*/) const { return {}; }
+  /// Returns false if blocking_handlers() is certainly empty. Thread-safe, and costs next to
+  /// nothing.
+  virtual bool may_see_blocking_handler() const { return true; }
 };
 
 }  // namespace understudy

@@ -22,7 +22,7 @@ class disk_wait_scope {
   static const std::atomic<bool>& flag_of_this_thread() { return flag_; }
 
  private:
-  static inline thread_local std::atomic<bool> flag_{false};
+  static inline constinit thread_local std::atomic<bool> flag_{false};
   bool outer_;
 };
 

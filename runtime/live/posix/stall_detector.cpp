@@ -1,6 +1,6 @@
-// The event loop publishes its running handler in set_current_handler(). It must not wait for the
-// watchdog, so the two share the data through a seqlock: the reader repeats if a write has
-// overlapped. The exception is a slow handler whose request the watchdog is just hashing.
+// The event loop publishes a pointer to the work of its running handler. A seqlock keeps that
+// consistent with the number of the invocation: the watchdog reads again if a write has overlapped.
+// The work may be freed after end_handler(), which therefore waits if the watchdog is just reading.
 //
 // The watchdog thread calls check() periodically, which looks for four things:
 // 1. A *pause*: the watchdog itself has not run for a long time, so the whole process was stopped.
@@ -15,12 +15,9 @@
 #include <algorithm>
 #include <bit>
 #include <csignal>
-#include <cstddef>
 #include <cstdlib>
-#include <cstring>
 #include <ctime>
 #include <string>
-#include <thread>
 #include <utility>
 
 namespace understudy {
@@ -55,59 +52,16 @@ duration cpu_time_of(pthread_t thread) {
   return std::chrono::seconds{time.tv_sec} + std::chrono::nanoseconds{time.tv_nsec};
 }
 
-/// Returns the number of 64-bit words from the start of `subject` to the end of its key.
-std::size_t used_words(const work_subject& subject) {
-  const auto key_bytes = std::min<std::size_t>(subject.key_size, subject.key_start.size());
-  const auto bytes = offsetof(work_subject, key_start) + key_bytes;
-  return (bytes + sizeof(std::uint64_t) - 1) / sizeof(std::uint64_t);
-}
-
 milliseconds to_ms(duration d) {
   return std::chrono::duration_cast<milliseconds>(d);
 }
 
 }  // namespace
 
-void stall_detector::set_current_handler(const running_work* work) {
-  // The previous handler's request may soon be freed. As in Dekker's algorithm, the watchdog either
-  // finds no request, or is seen to be reading it.
-  if (content_.load(std::memory_order_relaxed) != nullptr) {
-    content_ = nullptr;
-    while (is_reading_content_) std::this_thread::yield();
-  }
-
-  // This is the writer of a seqlock. The odd number tells sample_handler() to try again.
-  const auto sequence = sequence_.load(std::memory_order_relaxed);
-  sequence_.store(sequence + 1, std::memory_order_relaxed);
-  std::atomic_thread_fence(std::memory_order_release);
-
-  const bool enters_subroutine = work != nullptr && work->is_subroutine;
-  if (enters_subroutine || is_in_subroutine_.load(std::memory_order_relaxed))
-    is_in_subroutine_.store(enters_subroutine, std::memory_order_relaxed);
-  else
-    invocation_.store(sequence + 2, std::memory_order_relaxed);
-
-  current_handler_.store(work != nullptr ? work->handler : nullptr, std::memory_order_relaxed);
-  if (work != nullptr) {
-    // Copy the subject word by word, because the watchdog may read it at the same time.
-    const auto* bytes = reinterpret_cast<const char*>(&work->subject);
-    for (std::size_t i = 0, count = used_words(work->subject); i < count; ++i) {
-      std::uint64_t word = 0;
-      std::memcpy(&word, bytes + i * sizeof word, sizeof word);
-      subject_[i].store(word, std::memory_order_relaxed);
-    }
-    content_.store(work->content, std::memory_order_release);
-
-    // Each thread has a flag of its own.
-    const auto* disk_flag = &disk_wait_scope::flag_of_this_thread();
-    if (disk_flag != is_loop_reading_disk_.load(std::memory_order_relaxed)) {
-      loop_thread_.store(::pthread_self(), std::memory_order_relaxed);
-      loop_thread_id_.store(::gettid(), std::memory_order_relaxed);
-      is_loop_reading_disk_.store(disk_flag, std::memory_order_release);
-    }
-  }
-
-  sequence_.store(sequence + 2, std::memory_order_release);
+void stall_detector::note_loop_thread() {
+  loop_thread_.store(::pthread_self(), std::memory_order_relaxed);
+  loop_thread_id_.store(::gettid(), std::memory_order_relaxed);
+  is_loop_reading_disk_.store(&disk_wait_scope::flag_of_this_thread(), std::memory_order_release);
 }
 
 std::optional<blocking_handler> stall_detector::find_blocking_handler(
@@ -150,38 +104,26 @@ void stall_detector::check_process_pause(const node_context& node, time_point no
                               " ms: the process or the machine was paused or severely overloaded");
 }
 
-stall_detector::handler_sample stall_detector::sample_handler(time_point now) const {
+stall_detector::handler_sample stall_detector::sample_handler(time_point now) {
+  handler_sample sample{.first_seen = now, .last_seen = now};
+  is_reading_work_ = true;
   // This is the reader of the seqlock. It repeats until no write has overlapped its reads.
-  for (;;) {
-    const auto before = sequence_.load(std::memory_order_acquire);
-    const auto* label = current_handler_.load(std::memory_order_relaxed);
-    const auto invocation = invocation_.load(std::memory_order_relaxed);
-    const bool is_subroutine = is_in_subroutine_.load(std::memory_order_relaxed);
-    std::array<std::uint64_t, std::tuple_size_v<decltype(subject_)>> words{};
-    for (std::size_t i = 0; i < words.size(); ++i)
-      words[i] = subject_[i].load(std::memory_order_relaxed);
-    std::atomic_thread_fence(std::memory_order_acquire);
-    // The words behind the key remain from earlier handlers.
-    std::fill(words.begin() + used_words(std::bit_cast<work_subject>(words)), words.end(), 0);
-    const bool is_consistent =
-        before % 2 == 0 && sequence_.load(std::memory_order_relaxed) == before;
-    if (is_consistent)
-      return {.sequence = before,
-              .invocation = invocation,
-              .work = {label, std::bit_cast<work_subject>(words), is_subroutine},
-              .first_seen = now,
-              .last_seen = now,
-              .cpu_time = label ? cpu_time_of(loop_thread_.load()) : duration{}};
-  }
-}
+  const running_work* work = nullptr;
+  do {
+    sample.sequence = sequence_.load(std::memory_order_acquire);
+    work = work_.load();
+    sample.invocation = invocation_.load(std::memory_order_acquire);
+  } while (sample.sequence % 2 != 0 ||
+           sequence_.load(std::memory_order_relaxed) != sample.sequence);
 
-/// Returns the hash of the running_work::content of `invocation`, or 0 if none is published now.
-std::uint64_t stall_detector::hash_content_of(std::uint64_t invocation) {
-  is_reading_content_ = true;
-  const auto* content = content_.load();
-  const auto hash = content != nullptr && invocation_ == invocation ? content->hash() : 0;
-  is_reading_content_ = false;
-  return hash;
+  if (work != nullptr) sample.work = {work->handler, work->subject, work->is_subroutine};
+  // Few handlers are seen a second time, and only those are worth a hash.
+  if (work != nullptr && work->content != nullptr && sample.invocation == sample_.invocation)
+    sample.content_hash = work->content->hash();
+  is_reading_work_ = false;
+
+  if (sample.work.handler != nullptr) sample.cpu_time = cpu_time_of(loop_thread_.load());
+  return sample;
 }
 
 void stall_detector::check_slow_handler(const node_context& node, time_point now) {
@@ -192,7 +134,7 @@ void stall_detector::check_slow_handler(const node_context& node, time_point now
     // A subroutine takes the blame only if one run of it has lasted from check to check.
     if (!current.work.is_subroutine || current.sequence == sample_.sequence)
       sample_.work = current.work;
-    if (sample_.content_hash == 0) sample_.content_hash = hash_content_of(current.invocation);
+    if (sample_.content_hash == 0) sample_.content_hash = current.content_hash;
     if (!sample_.work.subject.has_key() && !sample_.work.is_subroutine)
       sample_.work.subject.key = sample_.content_hash;
     sample_.sequence = current.sequence;

@@ -25,12 +25,13 @@
 
 #include <pthread.h>
 
-#include <array>
 #include <atomic>
 #include <chrono>
 #include <functional>
 #include <optional>
 #include <string>
+#include <thread>
+#include <utility>
 
 namespace understudy {
 
@@ -54,9 +55,21 @@ class stall_detector {
   void on_loop_iteration(time_point now) {
     last_iteration_.store(now.time_since_epoch().count(), std::memory_order_relaxed);
   }
-  /// Publishes the running handler, or null if no handler is running. Called on the event loop
-  /// thread.
-  void set_current_handler(const running_work* work);
+  /// Publishes the handler that starts on the event loop thread. `work` must stay valid and
+  /// unchanged until its end_handler() has returned.
+  void begin_handler(const running_work& work) {
+    // Each thread has a flag of its own.
+    const auto* known_flag = is_loop_reading_disk_.load(std::memory_order_relaxed);
+    if (known_flag != &disk_wait_scope::flag_of_this_thread()) [[unlikely]]
+      note_loop_thread();
+    publish(&work, std::memory_order_release);
+  }
+  /// Publishes that the enclosing handler `outer` goes on, or none if it is null.
+  void end_handler(const running_work* outer) {
+    // As in Dekker's algorithm, the watchdog either finds `outer`, or is seen to be reading.
+    publish(outer, std::memory_order_seq_cst);
+    while (is_reading_work_) std::this_thread::yield();
+  }
 
   // Samples the event loop and logs stalls. The watchdog thread must call this function every
   // `check_interval`.
@@ -75,7 +88,7 @@ class stall_detector {
   struct handler_sample {
     std::uint64_t sequence = 0;
     std::uint64_t invocation = 0;
-    running_work work;
+    running_work work = {};
     std::uint64_t content_hash = 0;  ///< Is computed only if the handler is seen a second time.
     time_point first_seen;  ///< When the watchdog thread first observed this handler invocation.
     time_point last_seen;   ///< When the watchdog thread last observed this handler invocation.
@@ -85,8 +98,19 @@ class stall_detector {
     duration charged() const { return length() - disk_wait; }
   };
 
-  handler_sample sample_handler(time_point now) const;
-  std::uint64_t hash_content_of(std::uint64_t invocation);
+  /// This is the writer of a seqlock. The odd number tells sample_handler() to try again.
+  void publish(const running_work* work, std::memory_order order) {
+    const auto sequence = sequence_.load(std::memory_order_relaxed);
+    sequence_.store(sequence + 1, std::memory_order_relaxed);
+    const bool enters_subroutine = work != nullptr && work->is_subroutine;
+    const bool leaves_subroutine = std::exchange(is_in_subroutine_, enters_subroutine);
+    if (!enters_subroutine && !leaves_subroutine)
+      invocation_.store(sequence + 2, std::memory_order_release);
+    work_.store(work, order);
+    sequence_.store(sequence + 2, std::memory_order_release);
+  }
+  void note_loop_thread();
+  handler_sample sample_handler(time_point now);
   void check_process_pause(const node_context& node, time_point now);
   void check_slow_handler(const node_context& node, time_point now);
   void check_memory(const node_context& node);
@@ -96,16 +120,13 @@ class stall_detector {
   void report_stall(const node_context& node, std::chrono::milliseconds busy);
 
   std::atomic<time_point::rep> last_iteration_{0};
-  /// A seqlock counter that is odd while `current_handler_` and `subject_` are being updated.
+  /// A seqlock counter that is odd while `invocation_` and `work_` are being updated.
   std::atomic<std::uint64_t> sequence_{0};
   /// Changes with `sequence_`, except when a subroutine begins or ends.
   std::atomic<std::uint64_t> invocation_{0};
-  std::atomic<bool> is_in_subroutine_{false};
-  std::atomic<const char*> current_handler_{nullptr};
-  /// A copy of the work_subject, which the handler may free while the watchdog reads.
-  std::array<std::atomic<std::uint64_t>, sizeof(work_subject) / sizeof(std::uint64_t)> subject_{};
-  std::atomic<const request_content*> content_{nullptr};
-  std::atomic<bool> is_reading_content_{false};  ///< True while the watchdog may use `content_`.
+  bool is_in_subroutine_ = false;  ///< Only for the event loop.
+  std::atomic<const running_work*> work_{nullptr};
+  std::atomic<bool> is_reading_work_{false};  ///< True while the watchdog may use `work_`.
   // The event loop's thread and its variables, which are valid while a handler runs.
   std::atomic<pthread_t> loop_thread_{};
   std::atomic<pid_t> loop_thread_id_{};

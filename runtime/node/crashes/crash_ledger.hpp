@@ -51,6 +51,8 @@ class crash_ledger {
   /// Returns false if the rules have forgotten all crashes. Takes no lock, because all work asks.
   bool remembers_crashes() const { return remembers_crashes_.load(std::memory_order_relaxed); }
 
+  /// Returns false if append_relayed_handlers() would add nothing. Takes no lock.
+  bool has_relayed_handlers() const { return has_relayed_handlers_; }
   /// Notes a handler that a peer has seen blocking a third node, until `expires_at`. A node that
   /// has just started gets no link to a blocked node, and so none of its busy heartbeats.
   void add_relayed_handler(blocking_handler handler, time_point now, time_point expires_at);

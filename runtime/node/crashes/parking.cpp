@@ -124,6 +124,20 @@ std::optional<parked_work> check_blocked_peers(const node_context& node, const r
                   blocking.front().handler, node.name_of(blocking.front().node), node.name)};
 }
 
+[[gnu::noinline]] std::optional<parked_work> check_evidence(const node_context& node,
+                                                            const running_work& work,
+                                                            queue_position position) {
+  if (node.crashes->remembers_crashes()) {
+    if (auto parked = check_pauses(node, work, position)) return parked;
+    if (auto parked = check_recent_start(node, work)) return parked;
+    if (auto parked = check_silent_peers(node, work)) return parked;
+  }
+  auto blocking = node.ports.busy_heartbeat->blocking_handlers();
+  node.crashes->append_relayed_handlers(blocking, *node.ports.clock);
+  if (blocking.empty()) return std::nullopt;
+  return check_blocked_peers(node, work, std::move(blocking));
+}
+
 }  // namespace
 
 std::string parked_work::text() const {
@@ -135,15 +149,11 @@ std::string parked_work::text() const {
 std::optional<parked_work> check_parked(const node_context& node, const running_work& work,
                                         queue_position position) {
   // Every request passes here, so the usual case of no crash and no blocked peer stays cheap.
-  if (node.crashes->remembers_crashes()) {
-    if (auto parked = check_pauses(node, work, position)) return parked;
-    if (auto parked = check_recent_start(node, work)) return parked;
-    if (auto parked = check_silent_peers(node, work)) return parked;
-  }
-  auto blocking = node.ports.busy_heartbeat->blocking_handlers();
-  node.crashes->append_relayed_handlers(blocking, *node.ports.clock);
-  if (blocking.empty()) return std::nullopt;
-  return check_blocked_peers(node, work, std::move(blocking));
+  const bool is_calm = !node.crashes->remembers_crashes() &&
+                       !node.crashes->has_relayed_handlers() &&
+                       !node.ports.busy_heartbeat->may_see_blocking_handler();
+  if (is_calm) return std::nullopt;
+  return check_evidence(node, work, position);
 }
 
 std::vector<std::string> parked_tasks(const node_context& node) {

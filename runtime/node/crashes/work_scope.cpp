@@ -1,13 +1,10 @@
 #include "runtime/node/crashes/work_scope.hpp"
 
-#include <utility>
-
 namespace understudy {
 
 namespace {
 
-// Plain pointers, because a signal handler must not run the constructor of a thread's variable.
-thread_local const thread_work* innermost_work = nullptr;
+// A plain pointer, like work_scope::innermost_.
 thread_local const unscoped_work* latest_unscoped_work = nullptr;
 
 /// Keeps `latest_unscoped_work` valid.
@@ -28,7 +25,7 @@ struct unscoped_work_owner {
 }  // namespace
 
 const thread_work* work_of_this_thread() {
-  if (innermost_work != nullptr) return innermost_work;
+  if (work_scope::innermost_ != nullptr) return work_scope::innermost_;
   const auto* unscoped = latest_unscoped_work;
   return unscoped != nullptr && unscoped->is_running_ ? &unscoped->own_ : nullptr;
 }
@@ -36,15 +33,6 @@ const thread_work* work_of_this_thread() {
 running_work current_work() {
   const auto* current = work_of_this_thread();
   return current != nullptr ? current->work.with_key() : running_work{};
-}
-
-work_scope::work_scope(crash_recorder& recorder, const running_work& work)
-    : own_{work, recorder}, outer_(std::exchange(innermost_work, &own_)) {
-  if (outer_ == nullptr || &outer_->recorder != &recorder) recorder.watch_this_thread();
-}
-
-work_scope::~work_scope() {
-  innermost_work = outer_;
 }
 
 void unscoped_work::begin() {

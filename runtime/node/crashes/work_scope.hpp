@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <memory>
+#include <utility>
 
 namespace understudy {
 
@@ -24,33 +25,45 @@ running_work current_work();
 /// Blames a crash of the calling thread on `work`. Both arguments must outlive the scope.
 class work_scope {
  public:
-  work_scope(crash_recorder& recorder, const running_work& work);
+  work_scope(crash_recorder& recorder, const running_work& work)
+      : own_{work, recorder}, outer_(std::exchange(innermost_, &own_)) {
+    if (outer_ == nullptr || &outer_->recorder != &recorder) recorder.watch_this_thread();
+  }
   work_scope(crash_recorder&, running_work&&) = delete;
   work_scope(const work_scope&) = delete;
-  ~work_scope();
-
-  /// Returns the work of the enclosing scope, or null.
-  const running_work* outer() const { return outer_ != nullptr ? &outer_->work : nullptr; }
+  ~work_scope() { innermost_ = outer_; }
 
  private:
+  friend const thread_work* work_of_this_thread();
+
+  // A plain pointer, because a signal handler must not run the constructor of a thread's variable.
+  static inline constinit thread_local const thread_work* innermost_ = nullptr;
   const thread_work own_;
   const thread_work* const outer_;
 };
 
 /// A work_scope for the event loop. The node also reports the handler if it is slow, and aborts if
-/// it does not return within timing::handler_timeout().
+/// it does not return within timing::handler_timeout(). Another thread reads `work` meanwhile, so
+/// that must not change.
 class handler_scope {
  public:
   handler_scope(const ports& node, const running_work& work)
-      : heartbeat_(*node.busy_heartbeat), scope_(*node.crash_recorder, work) {
+      : heartbeat_(*node.busy_heartbeat),
+        scope_(*node.crash_recorder, work),
+        outer_(std::exchange(innermost_, &work)) {
     heartbeat_.begin_handler(work);
   }
   handler_scope(const ports&, running_work&&) = delete;
-  ~handler_scope() { heartbeat_.end_handler(scope_.outer()); }
+  ~handler_scope() {
+    innermost_ = outer_;
+    heartbeat_.end_handler(outer_);
+  }
 
  private:
+  static inline constinit thread_local const running_work* innermost_ = nullptr;
   busy_heartbeat& heartbeat_;
   const work_scope scope_;
+  const running_work* const outer_;
 };
 
 /// Takes the place of a work_scope if the code runs between two callbacks, and not within a

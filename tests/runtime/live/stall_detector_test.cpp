@@ -39,8 +39,8 @@ struct StallDetector : testing::Test {
     (void)detector.check(*node);
   }
   void begin_handler(const char* label, std::string_view key = {}) {
-    const auto work = running_work::of_request(label, key, sender_id::program);
-    detector.set_current_handler(&work);
+    running = running_work::of_request(label, key, sender_id::program);
+    detector.begin_handler(running);
   }
   void check_repeatedly_for(duration length) {
     for (duration passed{0}; passed < length; passed += 50ms) advance_and_check();
@@ -49,6 +49,7 @@ struct StallDetector : testing::Test {
   std::shared_ptr<movable_clock> time = std::make_shared<movable_clock>();
   std::shared_ptr<captured_log_lines> log = std::make_shared<captured_log_lines>();
   node_ptr node;
+  running_work running;
   unsigned aborts = 0;
   std::uint64_t resident_mib = 100;
   std::uint64_t mib_of_other_threads = 0;
@@ -61,9 +62,9 @@ struct StallDetector : testing::Test {
 TEST_F(StallDetector, ReportsTheSlowHandler) {
   begin_handler("Add of kv");
   check_repeatedly_for(1200ms);
-  detector.set_current_handler(nullptr);
+  detector.end_handler(nullptr);
   begin_handler("Get of kv");
-  detector.set_current_handler(nullptr);
+  detector.end_handler(nullptr);
   detector.on_loop_iteration(time->now());
   check_repeatedly_for(200ms);
   ASSERT_EQ(log->lines.size(), 2u);
@@ -77,11 +78,11 @@ TEST_F(StallDetector, NamesTheContentOfASlowRequestWithoutAKey) {
   const auto body = message.getRoot<capnp::AnyPointer>().asReader();
   const request_content content{body};
   const auto work = running_work::of_content("Add of kv", sender_id::program, content);
-  detector.set_current_handler(&work);
+  detector.begin_handler(work);
   check_repeatedly_for(1s);
 
   const auto blocking = detector.find_blocking_handler(*node);
-  detector.set_current_handler(nullptr);
+  detector.end_handler(nullptr);
   ASSERT_TRUE(blocking);
   EXPECT_EQ(blocking->subject.key, running_work::of_request("", {}, {}, body).subject.key);
 }
@@ -121,7 +122,7 @@ TEST_F(StallDetector, AbortsALoopOfShortMergesAndBlamesItsHandler) {
   const running_work merge{.handler = "merge of Cart", .is_subroutine = true};
   begin_handler("on_commit");
   for (int i = 0; aborts == 0 && i < 150; ++i) {
-    detector.set_current_handler(&merge);
+    detector.begin_handler(merge);
     advance_and_check();
     begin_handler("on_commit");
     advance_and_check();
@@ -133,7 +134,7 @@ TEST_F(StallDetector, BlamesAMergeThatHangsAndNotItsHandler) {
   const running_work merge{.handler = "merge of Cart", .is_subroutine = true};
   begin_handler("on_commit");
   advance_and_check();
-  detector.set_current_handler(&merge);
+  detector.begin_handler(merge);
   check_repeatedly_for(11s);
   EXPECT_THAT(log->lines, testing::Contains(HasSubstr("merge of Cart has not returned")));
 }
@@ -143,7 +144,7 @@ TEST_F(StallDetector, NamesTheKeyOfASlowEntity) {
     begin_handler("Bid to auction", key);
     check_repeatedly_for(200ms);
   }
-  detector.set_current_handler(nullptr);
+  detector.end_handler(nullptr);
   advance_and_check();
   ASSERT_EQ(log->lines.size(), 2u);
   EXPECT_THAT(log->lines[0], HasSubstr("auction\" key=lot-7 took_ms="));
@@ -155,11 +156,11 @@ TEST_F(StallDetector, NamesTheKeyOfASlowEntity) {
 TEST_F(StallDetector, DoesNotBlameAHandlerForItsOwnDelay) {
   begin_handler("Get of kv");
   advance_and_check();
-  detector.set_current_handler(nullptr);
+  detector.end_handler(nullptr);
   begin_handler("Add of kv");
   detector.on_loop_iteration(time->now());
   advance_and_check(300ms);
-  detector.set_current_handler(nullptr);
+  detector.end_handler(nullptr);
   detector.on_loop_iteration(time->now());
   advance_and_check(300ms);
   EXPECT_THAT(log->lines, IsEmpty());
@@ -175,7 +176,7 @@ TEST_F(StallDetector, DistinguishesAProcessPauseFromASlowHandler) {
   begin_handler("Add of kv");
   advance_and_check();
   advance_and_check(700ms);
-  detector.set_current_handler(nullptr);
+  detector.end_handler(nullptr);
   advance_and_check();
   EXPECT_EQ(log->lines.size(), 1u) << log->lines.back();
   begin_handler("Add of kv");
@@ -226,7 +227,7 @@ TEST_F(StallDetector, ReportsManyShortHandlersWithoutNamingOne) {
   for (int i = 0; i < 22; ++i) {
     begin_handler("Get of kv");
     advance_and_check();
-    detector.set_current_handler(nullptr);
+    detector.end_handler(nullptr);
   }
   EXPECT_THAT(log->lines, ElementsAre(HasSubstr("a has been busy with many short handlers for 1")));
 }

@@ -74,13 +74,10 @@ class live_busy_heartbeat final : public busy_heartbeat {
   void on_link_data(node_id node);
 
   void on_loop_iteration() override { stall_detector_.on_loop_iteration(monotonic_now()); }
-  void begin_handler(const running_work& work) override {
-    stall_detector_.set_current_handler(&work);
-  }
-  void end_handler(const running_work* outer) override {
-    stall_detector_.set_current_handler(outer);
-  }
+  void begin_handler(const running_work& work) override { stall_detector_.begin_handler(work); }
+  void end_handler(const running_work* outer) override { stall_detector_.end_handler(outer); }
   std::vector<blocking_handler> blocking_handlers() const override;
+  bool may_see_blocking_handler() const override { return is_any_node_blocked_; }
   void set_incarnation(node_id node, std::uint64_t incarnation) override;
   time_point last_busy_at(node_id node) const override;
 

@@ -3,6 +3,7 @@
 #include "messages/flat_copy.hpp"
 #include "runtime/core/bytes.hpp"
 #include "runtime/core/calls/request_budget.hpp"
+#include "runtime/core/pooled.hpp"
 #include "runtime/core/records/write_rules.hpp"
 
 #include <capnp/any.h>
@@ -197,45 +198,19 @@ kj::ArrayPtr<capnp::word> counted_message_builder::allocateSegment(unsigned word
 }
 
 /// The first segment of a message, which Cap'n Proto requires to be zeroed.
-struct scratch_segment::memory {
-  alignas(capnp::word) kj::byte bytes[scratch_segment_bytes] = {};
-};
+/// The pool overwrites the first word of a block, so the segment starts after that.
+using scratch_pool =
+    detail::block_pool<sizeof(capnp::word) + scratch_segment_bytes, scratch_segment>;
 
-/// The unused segments of one thread, which spare most messages an allocation.
-struct scratch_segment::pool {
-  static constexpr std::size_t pooled_max = 16;
-  /// exit() destroys the calling thread's pool first, and then globals that may still use messages.
-  static inline thread_local bool is_destroyed = false;
-
-  ~pool() { is_destroyed = true; }
-  std::vector<std::unique_ptr<memory>> free;
-};
-
-scratch_segment::pool& scratch_segment::thread_pool() {
-  thread_local pool instance;
-  return instance;
-}
-
-scratch_segment::scratch_segment() {
-  if (pool::is_destroyed || thread_pool().free.empty()) {
-    memory_ = std::make_unique<memory>();
-  } else {
-    auto& free = thread_pool().free;
-    memory_ = std::move(free.back());
-    free.pop_back();
-  }
-}
+scratch_segment::scratch_segment() : block_(static_cast<capnp::word*>(scratch_pool::take())) {}
 
 // The builder has already zeroed the used part of the buffer, so the buffer can be reused.
 scratch_segment::~scratch_segment() {
-  if (pool::is_destroyed) return;
-  auto& free = thread_pool().free;
-  if (free.size() < pool::pooled_max) free.push_back(std::move(memory_));
+  scratch_pool::give_back(block_);
 }
 
 kj::ArrayPtr<capnp::word> scratch_segment::words() const {
-  return kj::arrayPtr(reinterpret_cast<capnp::word*>(memory_->bytes),
-                      sizeof memory_->bytes / sizeof(capnp::word));
+  return kj::arrayPtr(block_ + 1, scratch_segment_bytes / sizeof(capnp::word));
 }
 
 in_place_builder::in_place_builder(std::string& out, std::size_t words_hint)

@@ -203,10 +203,7 @@ class scratch_segment {
   kj::ArrayPtr<capnp::word> words() const;
 
  private:
-  struct memory;
-  struct pool;
-  static pool& thread_pool();
-  std::unique_ptr<memory> memory_;
+  capnp::word* block_;
 };
 
 /// A message builder that avoids heap allocation for messages of up to 4 KiB. Intended for

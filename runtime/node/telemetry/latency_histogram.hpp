@@ -22,9 +22,11 @@ struct latency_histogram {
 
   /// Returns the index of the bucket that contains `latency`.
   static std::size_t bucket_of(std::chrono::nanoseconds latency) {
-    const auto micros = std::chrono::ceil<std::chrono::microseconds>(latency).count();
-    return static_cast<std::size_t>(std::ranges::lower_bound(latency_bounds_us, micros) -
-                                    latency_bounds_us.begin());
+    // Whatever is counted most often is fast, and so ends this search at once.
+    const auto bound = std::ranges::find_if(latency_bounds_us, [latency](auto each) {
+      return latency <= std::chrono::microseconds{each};
+    });
+    return static_cast<std::size_t>(bound - latency_bounds_us.begin());
   }
 
   /// Records `count` durations of `latency`.

@@ -1,7 +1,7 @@
 # cmake/folders.txt lists the folders of each library.
 
 # The patterns, and the parts that they share. This code reaches the outside only through ports.
-understudy_library(actors LINK understudy::runtime)
+understudy_library(actors APART actors/application LINK understudy::runtime)
 
 # The assembly of a node, and the subsystems that every node runs beside its services.
 understudy_schemas(TARGET us_node_schemas

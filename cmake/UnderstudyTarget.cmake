@@ -181,13 +181,21 @@ function(understudy_sources_of library result)
   set(${result} ${sources} PARENT_SCOPE)
 endfunction()
 
-# understudy_library(name [LINK ...] [LINK_PRIVATE ...])
-# Creates the static library us_NAME from its folders, with the alias understudy::NAME.
+# understudy_library(name [APART folder] [LINK ...] [LINK_PRIVATE ...])
+# Creates the static library us_NAME from its folders, with the alias understudy::NAME. The sources in `folder` form groups of
+# their own, because GCC stops inlining once a large unit has grown by a certain part.
 function(understudy_library name)
-  cmake_parse_arguments(arg "" "" "LINK;LINK_PRIVATE" ${ARGN})
+  cmake_parse_arguments(arg "" "APART" "LINK;LINK_PRIVATE" ${ARGN})
   understudy_sources_of(${name} sources)
+  set(apart)
+  if(arg_APART)
+    set(apart ${sources})
+    list(FILTER apart INCLUDE REGEX "/${arg_APART}/")
+    list(REMOVE_ITEM sources ${apart})
+  endif()
   understudy_groups(${name} ${UNDERSTUDY_GROUP_SIZE} groups ${sources})
-  add_library(us_${name} STATIC ${groups})
+  understudy_groups(${name}_apart ${UNDERSTUDY_GROUP_SIZE} apart_groups ${apart})
+  add_library(us_${name} STATIC ${groups} ${apart_groups})
   add_library(understudy::${name} ALIAS us_${name})
   target_include_directories(us_${name} PUBLIC "$<BUILD_INTERFACE:${UNDERSTUDY_INCLUDE_DIRS}>"
                              $<INSTALL_INTERFACE:include>)

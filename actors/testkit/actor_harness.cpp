@@ -164,7 +164,7 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
     };
     execute_request request{type, body, complete, {.timeout = timeout}};
     if (caller) {
-      request.options.on_behalf_of = *caller;
+      request.options->on_behalf_of = *caller;
       request.flow.holder.end_user = share_id::end_user_of(caller->name, {});
     }
     if (!origin.send_id.empty()) request.send = std::make_shared<const request_origin>(origin);
@@ -212,12 +212,13 @@ void actor_harness::stop() {
 
 std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
   auto result = std::make_shared<call_state>();
+  result->name_after(request);
   if (running_actor != nullptr)
-    result->report_unchecked_failure(running_actor->log_unchecked_failure, &request);
+    result->report_unchecked_failure(running_actor->log_unchecked_failure);
 
   // An invalid call is rejected through its result, and not by an exception.
   try {
-    check_timeout(request.options.timeout);
+    check_timeout(request.options->timeout);
     check_address(request.to);
   } catch (const rejected& e) {
     run_in_actor([result, text = std::string{e.what()}] {
@@ -232,7 +233,7 @@ std::shared_ptr<call_state> actor_harness::start_call(call_request request) {
       [pending = std::make_shared<std::shared_ptr<call_state>>(result)](call_outcome&& ended) {
         if (const auto call = std::exchange(*pending, nullptr)) call->complete(std::move(ended));
       };
-  schedule_timeout(complete, request.options);
+  schedule_timeout(complete, *request.options);
 
   // The probe's response, or its report of a failure, completes the call in the actor's context.
   const auto respond = [this, complete](bool is_done, const std::string& content,

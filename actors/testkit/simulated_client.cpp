@@ -171,7 +171,7 @@ void simulated_client::queue(call_list calls, std::function<void()> send) {
 }
 
 std::shared_ptr<detail::call_state> simulated_client::start_call(detail::call_request request) {
-  auto started = make_call(std::max(request.options.timeout, {}));
+  auto started = make_call(std::max(std::as_const(request).options->timeout, {}));
 
   // The simulation runs one node at a time, so a call from inside an actor has to wait.
   if (sim::is_inside_actor(node_))

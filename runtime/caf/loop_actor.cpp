@@ -50,19 +50,30 @@ class slice_queue {
 
     // Join the running slice, or else the one that is scheduled, or else schedule a new one.
     thread_local std::weak_ptr<slice_queue> scheduled;
-    if (auto* queue = running) return queue->ready_.push_back(std::move(actor));
+    if (auto* queue = running) return queue->ready_.push_back({std::move(actor)});
     auto queue = scheduled.lock();
     if (!queue || queue->ready_.empty()) {
       scheduled = queue = std::make_shared<slice_queue>();
       run_later(loop, queue);
     }
-    queue->ready_.push_back(std::move(actor));
+    queue->ready_.push_back({std::move(actor)});
+  }
+
+  /// See loop_actor::try_continue_in_slice().
+  static bool try_push(caf::strong_actor_ptr actor, std::function<void()> step) {
+    if (running != nullptr) running->ready_.push_back({std::move(actor), std::move(step)});
+    return running != nullptr;
   }
 
   /// Returns true if a slice is running, and no actor waits for its turn in it.
   static bool is_uncontended() { return running != nullptr && running->ready_.empty(); }
 
  private:
+  struct turn {
+    caf::strong_actor_ptr actor;
+    std::function<void()> step = {};  ///< If set, runs in place of the actor's next message.
+  };
+
   /// The queue whose slice is running on this thread, or null.
   static inline thread_local slice_queue* running = nullptr;
 
@@ -78,20 +89,22 @@ class slice_queue {
   void run_slice(actor_loop& loop) {
     running = this;
     remove_logger_of_this_thread();
-    const auto& time = ready_.front()->home_system->clock();
+    const auto& time = ready_.front().actor->home_system->clock();
     const auto end = time.now() + loop_actor::slice_length;
     do {
       auto next = std::move(ready_.front());
       ready_.pop_front();
       // The actor handles one message, and goes to the back if it has more.
-      auto& actor = static_cast<loop_actor&>(*next->get());
-      if (actor.event_based_actor::resume(&loop, 1) == caf::resumable::resume_later)
+      auto& actor = static_cast<loop_actor&>(*next.actor->get());
+      if (next.step)
+        next.step();
+      else if (actor.event_based_actor::resume(&loop, 1) == caf::resumable::resume_later)
         ready_.push_back(std::move(next));
     } while (!ready_.empty() && time.now() < end);
     running = nullptr;
   }
 
-  std::deque<caf::strong_actor_ptr> ready_;
+  std::deque<turn> ready_;
 };
 
 /// Passes `actor` to the slice_queue if a message wakes the actor.
@@ -132,6 +145,10 @@ void loop_actor::launch(actor_loop* unit, bool lazy, bool hide) {
     return event_based_actor::launch(loop_ != nullptr ? loop_ : unit, lazy, hide);
   slice_unit sliced{*this, *loop_};
   event_based_actor::launch(&sliced, lazy, hide);
+}
+
+bool loop_actor::try_continue_in_slice(std::function<void()> f) {
+  return slice_queue::try_push(ctrl(), std::move(f));
 }
 
 bool loop_actor::has_slice_to_itself() {

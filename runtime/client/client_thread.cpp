@@ -56,9 +56,9 @@ result<encoded_call> encode_call(const detail::call_request& request) try {
   const bool may_be_singleton = request.body && request.to.key.empty();
   if (request.to.receiver_class != nullptr && !may_be_singleton)
     detail::check_entity_key(request.to.key);
-  detail::check_timeout(request.options.timeout);
+  detail::check_timeout(request.options->timeout);
 
-  encoded_call call{.to = request.to, .options = request.options};
+  encoded_call call{.to = request.to, .options = *request.options};
   if (!request.body) return call;  // A read of an entity's state.
   if (request.resume) {
     call.resumed = *request.resume;
@@ -126,7 +126,8 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
     future.wait();
   };
   const auto state = std::make_shared<detail::call_state>(std::move(waiter));
-  state->report_unchecked_failure(report_unchecked_failure_, &request);
+  state->name_after(request);
+  state->report_unchecked_failure(report_unchecked_failure_);
   const auto reject = [&](message::Reason reason, std::string text) {
     // A call that resumes an open request stays "accepted", because that request continues whether
     // or not this client can wait for it.
@@ -160,7 +161,7 @@ std::shared_ptr<detail::call_state> client_thread::start_call(detail::call_reque
 
   // A call with a timeout of its own may expire before those ahead of it. If its deadline is the
   // earliest, the thread must set its timer again.
-  if (request.options.timeout.count() == 0) return state;
+  if (request.options->timeout.count() == 0) return state;
   ++last_number_;
   waiting_.back()->number = last_number_;
   const auto added =

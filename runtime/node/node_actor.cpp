@@ -61,10 +61,10 @@ void node_actor::quit(caf::error reason) {
 }
 
 void node_actor::run_as_message(kj::FunctionParam<void()> handle_message) {
-  const auto keep_alive = handle();
+  const caf::strong_actor_ptr keep_alive{ctrl()};
   guest_phase_ = guest_phase::running;
   try {
-    intercept(handle_message);
+    intercept(std::move(handle_message));
   } catch (...) {
     end_in_next_message([thrown = std::current_exception()] { std::rethrow_exception(thrown); });
   }

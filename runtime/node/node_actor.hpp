@@ -180,6 +180,8 @@ class node_actor : public loop_actor {
   /// receives the exit reason `user_shutdown` or when a parent fails. The exit reason `kill`
   /// terminates the actor immediately, without calling `f`.
   void set_stop_handler(std::function<void()> f);
+  /// Returns true within run_as_message().
+  bool is_guest() const { return guest_phase_ == guest_phase::running; }
   /// Returns true once a graceful shutdown has started.
   bool is_stopping() const { return stopping_; }
   /// Sets the actor key that this actor's frames carry as their sender, without registering the

@@ -36,12 +36,14 @@ class actor_locator {
   /// Returns the instance on `node`, or null. If `node` is none, as for a singleton, returns the
   /// instance with the highest epoch.
   const actor_location* find(node_id node, time_point now) const {
-    const actor_location* best = nullptr;
-    for (auto it = instances_.lower_bound(node); it != instances_.end(); ++it) {
-      const auto& each = it->second;
-      if (!node.is_none() && each.node != node) break;
-      if (now < each.valid_until && (best == nullptr || each.epoch > best->epoch)) best = &each;
+    if (!node.is_none()) {
+      const auto found = instances_.find(node);
+      return found != instances_.end() && now < found->second.valid_until ? &found->second
+                                                                          : nullptr;
     }
+    const actor_location* best = nullptr;
+    for (const auto& [at, each] : instances_)
+      if (now < each.valid_until && (best == nullptr || each.epoch > best->epoch)) best = &each;
     return best;
   }
 

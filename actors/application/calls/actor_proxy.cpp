@@ -11,6 +11,7 @@
 #include "actors/application/calls/monitor_table.hpp"
 #include "actors/application/calls/outgoing_calls.hpp"
 #include "messages/text.hpp"
+#include "runtime/core/pooled.hpp"
 #include "runtime/core/timer.hpp"
 
 #include <caf/actor_system.hpp>
@@ -64,7 +65,6 @@ actor_call actor_call_of(execute_request&& request) {
   if (const auto& caller = request.options.on_behalf_of) origin = origin_of_caller(*caller);
   return {.type = request.type,
           .body = std::move(request.body),
-          .answer = std::make_shared<callback_answer>(std::move(request.callback)),
           .timeout = request.options.timeout,
           .counted_as = request.counted_as,
           .origin = std::move(origin),
@@ -149,9 +149,11 @@ class actor_proxy final : public node_actor {
       return request.callback(
           {outcome_kind::rejected, message::Reason::STOPPING, "the node is not serving"});
     const auto at = std::move(request.node);
-    const auto traceparent = std::move(request.options.traceparent);
-    calls_->start(calls_->receiver_named(actor), actor_call_of(std::move(request)), at,
-                  traceparent);
+    detail::call_options options;
+    if (!request.options.traceparent.empty()) options->traceparent = request.options.traceparent;
+    auto started = make_pooled<callback_call>(std::move(request.callback));
+    started->request = actor_call_of(std::move(request));
+    calls_->start(calls_->receiver_named(actor), std::move(started), at, options);
   }
 
   const std::shared_ptr<outgoing_calls>& calls() const { return calls_; }
@@ -166,6 +168,19 @@ class actor_proxy final : public node_actor {
     schedule_expiry();
   }
 
+  void reply_to(const attempt_id& attempt, std::string&& reply, answer_source source) {
+    if (!calls_) return;
+    if (attempt.node == node().id)
+      calls_->on_reply(attempt, std::move(reply), source);
+    else
+      reply_to_other_node(attempt, std::move(reply), source);
+  }
+  [[gnu::noinline]] void reply_to_other_node(const attempt_id& attempt, std::string&& reply,
+                                             answer_source source) {
+    end_request(attempt, call_outcome{.kind = outcome_kind::done, .reply = std::move(reply)},
+                source);
+  }
+
   detail::monitor_token start_monitor(const std::string& actor, std::string_view at,
                                       actor_call&& attach, detail::monitor_request monitor) {
     // An instance's replies thus reach the caller before the news of its end.
@@ -176,11 +191,12 @@ class actor_proxy final : public node_actor {
     if (!id) return nullptr;
 
     attach.type = capnp::typeId<message::AttachMonitor>();
-    attach.body = std::make_shared<detail::call_body>();
+    attach.body = detail::call_body::make();
     attach.body->initRoot<message::AttachMonitor>();
-    attach.answer = std::make_shared<callback_answer>(
+    auto started = make_pooled<callback_call>(
         [this, id](call_outcome&& outcome) { monitors_.on_attach_outcome(*id, outcome); });
-    calls_->start(calls_->receiver_named(actor), std::move(attach), at, /*traceparent=*/{});
+    started->request = std::move(attach);
+    calls_->start(calls_->receiver_named(actor), std::move(started), at, /*options=*/{});
     return {nullptr, [proxy = handle(), id](void*) { of(proxy).monitors_.remove(*id); }};
   }
 
@@ -208,7 +224,7 @@ class actor_proxy final : public node_actor {
   shared_function<void(Argument)> in_turn(std::shared_ptr<actor_inbox> inbox,
                                           shared_function<void(Argument)> f) {
     return [this, inbox = std::move(inbox), f = std::move(f)](Argument argument) {
-      turns_.push(*inbox, task{[f, argument] { f(argument); }});
+      turns_.push(*inbox, inbox_task::of(task{[f, argument] { f(argument); }}));
     };
   }
 
@@ -314,7 +330,7 @@ class actor_proxy final : public node_actor {
       case execution_table::attempt_state::unseen: {
         // The copy with the body is lost or late, so the caller must start another attempt.
         if (!request.hasBody()) return end_request(attempt, std::nullopt, answer_source::host);
-        auto delivered = std::make_shared<actor_request>(handle(), attempt, at, deadline, f);
+        auto delivered = make_pooled<actor_request>(*this, attempt, at, deadline, f);
         // Only an outside client can disconnect, and so shorten the deadline of a running request.
         if (delivered->user() != 0) executions_.request_of(attempt) = delivered;
         return calls_->deliver(request.getActor().cStr(), std::move(delivered));
@@ -421,7 +437,8 @@ class actor_proxy final : public node_actor {
   std::shared_ptr<ending_notices> notices_;
   timer notice_timer_;
   monitor_table monitors_{*this};
-  turn_queue turns_{*this, [this] { calls_->flush_metrics(); }};
+  turn_queue turns_{*this, [this](time_point at) { calls_->on_turn_end(at); },
+                    [this] { calls_->report(); }};
   /// Null once the proxy has ended.
   std::shared_ptr<outgoing_calls> calls_ =
       std::make_shared<outgoing_calls>(*this, turns_, actors_, [this] { quit_if_drained(); });
@@ -456,6 +473,11 @@ void start_actor_call(const caf::actor& proxy, const std::string& actor,
 void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
                        attempt_outcome&& outcome, answer_source source) {
   actor_proxy::of(proxy).end_request(attempt, std::move(outcome), source);
+}
+
+void reply_to_actor_request(caf::abstract_actor& proxy, const attempt_id& attempt,
+                            std::string&& reply, answer_source source) {
+  static_cast<actor_proxy&>(proxy).reply_to(attempt, std::move(reply), source);
 }
 
 detail::monitor_token start_actor_monitor(const caf::actor& proxy, const std::string& actor,

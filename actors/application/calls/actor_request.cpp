@@ -32,9 +32,10 @@ call_outcome after_write(call_outcome rejection) {
 
 }  // namespace
 
-actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
-                             time_point deadline, const actor_call& call)
-    : proxy_(std::move(proxy)),
+actor_request::actor_request(node_actor& proxy, const attempt_id& attempt, time_point now,
+                             time_point deadline, const actor_call& call,
+                             capnp::AnyPointer::Reader body)
+    : proxy_(proxy.ctrl()),
       attempt_(attempt),
       deadline_(deadline),
       type_(call.type),
@@ -42,12 +43,13 @@ actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_p
       sender_(call.sender),
       origin_(call.origin),
       instance_(call.instance),
-      body_{call.body->getRoot<capnp::AnyPointer>().asReader(), call.body},
+      body_{body, call.body},
+      is_from_own_code_(call.is_from_own_code),
       arrived_at_(now) {}
 
-actor_request::actor_request(caf::actor proxy, const attempt_id& attempt, time_point now,
+actor_request::actor_request(node_actor& proxy, const attempt_id& attempt, time_point now,
                              time_point deadline, frame received)
-    : proxy_(std::move(proxy)),
+    : proxy_(proxy.ctrl()),
       attempt_(attempt),
       deadline_(deadline),
       frame_bytes_(received.size()),
@@ -78,33 +80,28 @@ actor_request::~actor_request() {
   }
 }
 
-request_body actor_request::start(std::function<void()> on_end) {
-  on_end_ = std::move(on_end);
-  source_ = answer_source::handler;
-  phase_.store(phase::started, std::memory_order_relaxed);
-  return std::move(body_);
-}
-
-bool actor_request::mark_ended(const attempt_outcome& outcome) {
-  const auto last = outcome && outcome->kind == outcome_kind::done ? phase::done : phase::failed;
+bool actor_request::mark_ended(phase last) {
   // A responder on another thread may race with the end of the instance. Only one of them wins.
   auto seen = phase_.load();
   return seen <= phase::started && phase_.compare_exchange_strong(seen, last);
 }
 
 void actor_request::finish(attempt_outcome&& outcome, answer_source source) {
-  if (fails_instead(outcome) || !mark_ended(outcome)) return;
+  const bool is_reply = outcome && outcome->kind == outcome_kind::done;
+  if (is_reply && fails_instead()) return;
+  if (!mark_ended(is_reply ? phase::done : phase::failed)) return;
   // This may be any thread, or the inside of a handler, so the proxy learns the outcome by a task.
-  const auto proxy = std::move(proxy_);
+  const auto proxy = caf::actor_cast<caf::actor>(std::exchange(proxy_, nullptr));
   post(proxy, task{[proxy, attempt = attempt_, ended = std::move(outcome), source]() mutable {
          end_actor_request(proxy, attempt, std::move(ended), source);
        }});
   if (on_end_) on_end_();
 }
 
-void actor_request::finish_on_loop(attempt_outcome&& outcome) {
-  if (fails_instead(outcome) || !mark_ended(outcome)) return;
-  end_actor_request(std::exchange(proxy_, nullptr), attempt_, std::move(outcome), source_);
+void actor_request::reply_on_loop(std::string&& reply) {
+  if (fails_instead() || !mark_ended(phase::done)) return;
+  const auto proxy = std::move(proxy_);
+  reply_to_actor_request(*proxy->get(), attempt_, std::move(reply), source_);
   if (on_end_) on_end_();
 }
 
@@ -159,9 +156,8 @@ std::shared_ptr<detail::failed_call> actor_request::find_unchecked_failure() {
   return nullptr;
 }
 
-bool actor_request::fails_instead(const attempt_outcome& outcome) {
-  if (!has_failed_calls_ || !is_open() || !outcome || outcome->kind != outcome_kind::done)
-    return false;
+bool actor_request::fails_instead() {
+  if (!has_failed_calls_ || !is_open()) return false;
   // The failure stays unchecked. Another request may have awaited the same call, and the line in
   // the log tells the programmer why this one has failed.
   const auto failed = find_unchecked_failure();

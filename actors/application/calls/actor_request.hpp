@@ -6,6 +6,7 @@
 /// A request that dies in the inbox of a failed instance was certainly not executed, and can wait
 /// for the next instance. A request whose responder is dropped ends as unknown.
 
+#include "actors/application/calls/inbox.hpp"
 #include "messages/frame.hpp"
 #include "runtime/core/calls/answer_source.hpp"
 #include "runtime/core/calls/call_transport.hpp"
@@ -46,21 +47,25 @@ using attempt_outcome = std::optional<call_outcome>;
 void end_actor_request(const caf::actor& proxy, const attempt_id& attempt,
                        attempt_outcome&& outcome, answer_source source);
 
+/// Like end_actor_request(), for an attempt that is done.
+void reply_to_actor_request(caf::abstract_actor& proxy, const attempt_id& attempt,
+                            std::string&& reply, answer_source source);
+
 /// The body of a request, and the message that contains it.
 using request_body = std::pair<capnp::AnyPointer::Reader, std::shared_ptr<void>>;
 
-class actor_request final : public detail::running_request {
+class actor_request final : public detail::running_request, public inbox_entry {
  public:
   /// Returns the request on whose behalf this thread runs, or null.
   static std::shared_ptr<actor_request> current() {
     return std::static_pointer_cast<actor_request>(detail::request_scope::current());
   }
 
-  /// Creates the request of a caller on this node.
-  actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
-                const actor_call& call);
+  /// Creates the request of a caller on this node. `body` is the root of `call.body`.
+  actor_request(node_actor& proxy, const attempt_id& attempt, time_point now, time_point deadline,
+                const actor_call& call, capnp::AnyPointer::Reader body);
   /// Creates the request in the ActorRequest frame `received`.
-  actor_request(caf::actor proxy, const attempt_id& attempt, time_point now, time_point deadline,
+  actor_request(node_actor& proxy, const attempt_id& attempt, time_point now, time_point deadline,
                 frame received);
   ~actor_request();
 
@@ -73,6 +78,8 @@ class actor_request final : public detail::running_request {
   bool is_from_program() const {
     return holder_.number() == 0 && (!origin_ || origin_->caller.is_anonymous());
   }
+  /// See actor_call::is_from_own_code.
+  bool is_from_own_code() const { return is_from_own_code_; }
   sender_id sender() const { return sender_; }
   const detail::shared_origin& origin() const { return origin_; }
   /// Returns true if the request is an attempt of an entity's send.
@@ -83,7 +90,7 @@ class actor_request final : public detail::running_request {
   /// See execute_request::instance.
   std::uint64_t instance() const { return instance_; }
   /// Returns the proxy that has delivered the request, which must be open.
-  const caf::actor& proxy() const { return proxy_; }
+  caf::actor proxy() const { return caf::actor_cast<caf::actor>(proxy_); }
   /// Returns the size of the received frame, or 0 for a local call, which outgoing_calls counts.
   std::size_t frame_bytes() const { return frame_bytes_; }
   /// Returns the time at which the caller stops waiting.
@@ -101,13 +108,19 @@ class actor_request final : public detail::running_request {
   bool is_open() const { return phase_ <= phase::started; }
   bool is_done() const override { return phase_ == phase::done; }
   /// Marks the request as possibly executed, and hands over its body, which a responder must not
-  /// keep in memory. finish() calls `on_end`.
-  request_body start(std::function<void()> on_end);
+  /// keep in memory.
+  request_body start() {
+    source_ = answer_source::handler;
+    phase_.store(phase::started, std::memory_order_relaxed);
+    return std::move(body_);
+  }
+  /// Makes finish() call `f`. Call before the handler runs.
+  void on_end(std::function<void()> f) { on_end_ = std::move(f); }
   /// Reports `outcome` to the proxy, unless the request has already ended. A reply gives way to a
   /// failed call that the request's code has not checked. Thread-safe.
   void finish(attempt_outcome&& outcome) { finish(std::move(outcome), source_); }
-  /// Like finish(), but saves a message. Call on the event loop, outside the handler.
-  void finish_on_loop(attempt_outcome&& outcome);
+  /// Like finish() with a reply, but saves a message. Call on the event loop, outside the handler.
+  void reply_on_loop(std::string&& reply);
   /// Rejects a request that the application's code has not seen, even if start() has been called.
   /// A call to any instance then goes to another one. Thread-safe.
   void turn_away(message::Reason reason, std::string text) {
@@ -130,13 +143,13 @@ class actor_request final : public detail::running_request {
   call_outcome truthful(call_outcome failure) const;
   /// Returns the first failure of expect_check() at which no code has looked, or null.
   std::shared_ptr<detail::failed_call> find_unchecked_failure();
-  /// Returns true if `outcome` is a reply, and an unchecked failure has ended the request instead.
-  bool fails_instead(const attempt_outcome& outcome);
+  /// Returns true if an unchecked failure has ended the request, in place of its reply.
+  bool fails_instead();
   void finish(attempt_outcome&& outcome, answer_source source);
   /// Returns false if the request has already ended.
-  bool mark_ended(const attempt_outcome& outcome);
+  bool mark_ended(phase last);
 
-  caf::actor proxy_;
+  caf::strong_actor_ptr proxy_;
   attempt_id attempt_;
   std::atomic<time_point> deadline_;  ///< The thread of an ordinary CAF actor reads it too.
   std::uint64_t type_;
@@ -151,6 +164,7 @@ class actor_request final : public detail::running_request {
   answer_source source_ = answer_source::host;  ///< Who would answer now.
   std::atomic<bool> has_failed_calls_{false};   ///< Spares the usual request the lock.
   bool has_refused_job_ = false;
+  bool is_from_own_code_ = false;
   time_point arrived_at_;
   std::mutex failed_calls_mutex_;
   std::vector<std::shared_ptr<detail::failed_call>> failed_calls_;

@@ -13,7 +13,7 @@
 #include "actors/application/calls/actor_request.hpp"
 
 #include <algorithm>
-#include <unordered_map>
+#include <map>
 
 namespace understudy {
 
@@ -38,7 +38,7 @@ class call_order {
     std::uint64_t number = 0;
     time_point deadline = {};
   };
-  std::unordered_map<std::uint64_t, started> callers_;
+  std::map<std::uint64_t, started> callers_;
   std::size_t kept_count_ = 0;
 };
 

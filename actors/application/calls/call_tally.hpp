@@ -4,6 +4,8 @@
 
 #include "runtime/node/telemetry/telemetry.hpp"
 
+#include <vector>
+
 namespace understudy {
 
 class call_tally {
@@ -11,20 +13,17 @@ class call_tally {
   /// `target` must outlive this object.
   explicit call_tally(telemetry& target) : target_(target) {}
 
-  /// Counts one call, at the latest by the next flush().
-  void add(request_series series, request_result result, duration latency) {
-    const auto bucket = latency_histogram::bucket_of(latency);
-    if (series != sum_.series || result != sum_.result || bucket != bucket_) {
-      flush();
-      sum_.series = series;
-      sum_.result = result;
-      bucket_ = bucket;
-    }
-    sum_.latency += latency;
-    ++sum_.count;
+  /// Notes a call, whose latency lasts until the next end_calls().
+  void add(request_series series, request_result result, time_point started_at) {
+    ending_.push_back({series, result, started_at});
+  }
+  /// Counts the noted calls, at the latest by the next flush().
+  void end_calls(time_point now) {
+    for (const auto& each : ending_) count(each, now - each.started_at);
+    ending_.clear();
   }
 
-  void flush() {
+  [[gnu::noinline]] void flush() {
     if (sum_.count == 0) return;
     // The mean lies in the same bucket, and keeps the histogram's sum.
     sum_.latency /= static_cast<duration::rep>(sum_.count);
@@ -34,7 +33,26 @@ class call_tally {
   }
 
  private:
+  struct ending_call {
+    request_series series;
+    request_result result;
+    time_point started_at;
+  };
+
+  void count(const ending_call& ended, duration latency) {
+    const auto bucket = latency_histogram::bucket_of(latency);
+    if (ended.series != sum_.series || ended.result != sum_.result || bucket != bucket_) {
+      flush();
+      sum_.series = ended.series;
+      sum_.result = ended.result;
+      bucket_ = bucket;
+    }
+    sum_.latency += latency;
+    ++sum_.count;
+  }
+
   telemetry& target_;
+  std::vector<ending_call> ending_;
   request_sample sum_{.series = {}, .count = 0};  ///< Its latency is the total of the calls.
   std::size_t bucket_ = 0;
 };

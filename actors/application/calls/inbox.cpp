@@ -1,33 +1,60 @@
 #include "actors/application/calls/inbox.hpp"
 
+#include "actors/application/calls/actor_request.hpp"
+
 #include <utility>
 
 namespace understudy {
 
+std::shared_ptr<inbox_task> inbox_task::of(task step) {
+  struct wrapper final : inbox_task {
+    explicit wrapper(task taken) : run(std::move(taken)) {}
+    void operator()() override { run(); }
+
+    task run;
+  };
+  return std::make_shared<wrapper>(std::move(step));
+}
+
 void actor_inbox::run_after_entries(task next) {
   if (queue_ == nullptr) return next();
-  entries_->emplace_back(std::move(next));
+  append(inbox_task::of(std::move(next)));
 }
 
 void actor_inbox::close() {
   owner_ = nullptr;
   if (queue_ != nullptr) queue_->delist(*this);
   // A dropped request goes back to its caller, and the calls of one actor must do that in order.
-  while (entries_ && !entries_->empty()) entries_->pop_front();
-  entries_.reset();
+  while (first_) take_first();
 }
 
-void actor_inbox::run(const entry& next) const {
-  if (const auto* request = std::get_if<std::shared_ptr<actor_request>>(&next))
-    on_request_(*request);
+void actor_inbox::append(std::shared_ptr<inbox_entry>&& added) {
+  auto& place = first_ ? last_->next_ : first_;
+  last_ = added.get();
+  place = std::move(added);
+}
+
+std::shared_ptr<inbox_entry> actor_inbox::take_first() {
+  auto taken = std::move(first_);
+  first_ = std::move(taken->next_);
+  return taken;
+}
+
+void actor_inbox::run(std::shared_ptr<inbox_entry>& next, time_point now) const {
+  if (next->is_request_)
+    on_request_(std::static_pointer_cast<actor_request>(std::move(next)), now);
   else
-    std::get<task>(next)();
+    static_cast<inbox_task*>(next.get())->operator()();
 }
 
-void turn_queue::push(actor_inbox& to, actor_inbox::entry&& added) {
+void turn_queue::push(actor_inbox& to, std::shared_ptr<actor_request>&& added) {
+  added->is_request_ = true;
+  add(to, std::move(added));
+}
+
+void turn_queue::add(actor_inbox& to, std::shared_ptr<inbox_entry>&& added) {
   if (to.owner_ == nullptr) return;
-  if (!to.entries_) to.entries_.emplace();
-  to.entries_->push_back(std::move(added));
+  to.append(std::move(added));
   if (to.queue_ == nullptr) enlist(to);
   if (phase_ == phase::idle) schedule();
 }
@@ -37,8 +64,9 @@ void turn_queue::hand_over() {
     auto& inbox = waiting_.front();
     delist(inbox);
     // The requests are dropped, because nobody could pass their outcomes on.
-    for (auto& each : std::exchange(*inbox.entries_, {}))
-      if (auto* step = std::get_if<task>(&each)) post(inbox.owner_->handle(), std::move(*step));
+    while (inbox.first_)
+      if (const auto next = inbox.take_first(); !next->is_request_)
+        post(inbox.owner_->handle(), task{std::static_pointer_cast<inbox_task>(next)});
   }
 }
 
@@ -59,15 +87,39 @@ void turn_queue::schedule() {
 
 void turn_queue::run_turns() {
   phase_ = phase::running;
-  const auto end = runner_.now() + loop_actor::slice_length;
+  now_ = runner_.now();
+  has_read_clock_ = false;
+  slice_end_ = now_ + loop_actor::slice_length;
   while (!waiting_.empty()) {
     run_turn(waiting_.front());
-    // Any handler may be slow, so the time is checked after each turn.
-    if (!loop_actor::has_slice_to_itself() || runner_.now() >= end) break;
+    end_entry();
+    if (!has_time_left()) break;
   }
   phase_ = phase::idle;
   on_pause_();
-  if (!waiting_.empty() && phase_ == phase::idle) schedule();
+  if (waiting_.empty() || phase_ != phase::idle) return;
+
+  // The rest needs no place among the runner's messages, and so saves one.
+  phase_ = phase::scheduled;
+  const auto go_on = [this] {
+    if (!runner_.will_end()) runner_.run_as_message([this] { run_turns(); });
+  };
+  if (!runner_.try_continue_in_slice(go_on)) schedule();
+}
+
+/// Any handler may be slow, so the time is checked after each entry.
+void turn_queue::end_entry() {
+  now_ = runner_.now();
+  has_read_clock_ = false;
+  on_entry_end_(now_);
+}
+
+/// Returns true if the next entry of `inbox` may follow in the same turn.
+bool turn_queue::goes_on(const actor_inbox& inbox) {
+  if (!loop_actor::has_slice_to_itself() || !inbox.first_) return false;
+  // A request needs the current time for its deadline.
+  if (!std::exchange(has_read_clock_, false) || inbox.first_->is_request_) end_entry();
+  return now_ < slice_end_;
 }
 
 void turn_queue::run_turn(actor_inbox& inbox) {
@@ -77,10 +129,17 @@ void turn_queue::run_turn(actor_inbox& inbox) {
   auto& owner = *inbox.owner_;
   if (owner.will_end()) return;
 
-  const auto next = std::move(inbox.entries_->front());
-  inbox.entries_->pop_front();
-  if (!inbox.entries_->empty()) enlist(inbox);
-  owner.run_as_message([&] { inbox.run(next); });
+  auto next = inbox.take_first();
+  if (inbox.first_) enlist(inbox);
+  const bool may_go_on = inbox.first_ && !inbox.are_entries_separate_;
+  owner.run_as_message([&] {
+    inbox.run(next, now_);
+    while (may_go_on && !owner.will_end() && goes_on(inbox)) {
+      next = inbox.take_first();
+      if (!inbox.first_) delist(inbox);
+      inbox.run(next, now_);
+    }
+  });
 }
 
 }  // namespace understudy

@@ -29,8 +29,11 @@
 #include "actors/replication/replica/requests/transfer_time.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
 #include "runtime/core/calls/actor_options.hpp"
+#include "runtime/core/pooled.hpp"
 #include "runtime/node/settings/user_directory.hpp"
 #include "runtime/node/telemetry/telemetry.hpp"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
@@ -61,6 +64,17 @@ constexpr int pause_per_call_tick = 9;
 /// How many of its open sends a backlog repeats in one heartbeat, on average.
 constexpr std::int64_t repeated_sends_per_heartbeat = 8;
 
+/// Returns the root of `body`, and its size in words.
+std::pair<capnp::AnyPointer::Reader, std::size_t> open_body(capnp::MessageBuilder& body) {
+  // A Builder writes only valid pointers, so a single segment needs no checks of its bounds.
+  const auto segments = body.getSegmentsForOutput();
+  if (segments.size() == 1)
+    return {capnp::readMessageUnchecked<capnp::AnyPointer>(segments[0].begin()),
+            segments[0].size()};
+  const auto root = body.getRoot<capnp::AnyPointer>().asReader();
+  return {root, body.sizeInWords()};
+}
+
 /// Returns true if `outcome` only lets an entity's send wait, and so is no failure of the actor.
 bool lets_send_wait(const actor_call& request, const call_outcome& outcome) {
   return request.is_send() && outcome.reason == message::Reason::OVERLOADED;
@@ -73,61 +87,65 @@ outgoing_calls::outgoing_calls(node_actor& proxy, turn_queue& turns,
                                std::function<void()> on_idle)
     : proxy_(proxy), turns_(turns), on_idle_(std::move(on_idle)) {
   for (const auto& each : actors) {
-    auto& added = receivers_.emplace(each.name, receiver{each}).first->second;
+    auto& added = receivers_.emplace(each.name, call_receiver{each}).first->second;
     if (!each.singleton) added.pool.emplace(node(), each.name, added.instances, suspected_);
   }
 }
 
 // -- Sending
 
-void outgoing_calls::start(receiver& to, actor_call&& request, std::string_view at,
-                           const std::string& traceparent) {
-  using message::Reason;
+void outgoing_calls::start(call_receiver& to, std::shared_ptr<pending_call>&& started,
+                           std::string_view at, const detail::call_options& options) {
   // Even a call that fails at once takes a slot, so that it is counted, and fails the calls behind
   // it.
-  auto& added = add(to, std::move(request), at);
-  if (node().entity_host->tracer()) start_span(added, traceparent);
+  auto& added = add(to, std::move(started), at);
+  if (node().entity_host->tracer()) start_span(added, options->traceparent);
   const auto now = added.started_at;
   wake_by(std::min<time_point>(now + node().timing.heartbeat, added.last_send_time), now);
 
-  // Reject what can never be sent.
+  using message::Reason;
   if (is_stopping_) return fail(added, Reason::STOPPING, "the node is shutting down");
   const bool names_other_node = !added.node.is_none() && added.node != node().id;
   if (names_other_node && !node().has_node(added.node))
-    return fail(added, Reason::MALFORMED,
-                "the cluster has no node named \"" + std::string{at} + "\"");
+    return fail(added, Reason::MALFORMED, fmt::format("the cluster has no node named \"{}\"", at));
   if (added.previous != nullptr && added.previous->is_refused)
     return fail(added, Reason::OUT_OF_ORDER, earlier_call_failed_text);
   if (exceeds_limits(added))
-    return refuse(added,
-                  "too many calls to " + to.name + " are waiting for an outcome on " + node().name);
+    return refuse(added, fmt::format("too many calls to {} are waiting for an outcome on {}",
+                                     to.name, node().name));
   try_send(added, now);
 }
 
-/// Puts `request` into a free slot, and at the end of its receiver's backlog.
-outgoing_calls::call& outgoing_calls::add(receiver& to, actor_call&& request, std::string_view at) {
+/// Puts `started` into a free slot, and at the end of its receiver's backlog.
+pending_call& outgoing_calls::add(call_receiver& to, std::shared_ptr<call>&& started,
+                                  std::string_view at) {
   if (free_slots_.empty()) {
     free_slots_.push_back(static_cast<std::uint32_t>(slots_.size()));
     slots_.emplace_back();
   }
-  auto& added = slots_[free_slots_.back()].emplace(to, std::move(request));
+  auto& added = *started;
   added.slot = free_slots_.back();
   free_slots_.pop_back();
+  slots_[added.slot] = std::move(started);
+  added.to = &to;
   added.position = ++last_number_;
-  added.started_at = proxy_.now();
+  added.started_at = turns_.read_clock();
   added.timeout = detail::timeout_or(added.request.timeout, node().timing.request_timeout);
   added.last_send_time = last_send_time_of(added);
 
   // A call to any instance has no order, because each attempt may go to another node. A singleton
   // has no pool, and its calls name no node.
   if (to.pool && at == detail::any_node) {
-    added.spread = spread_call{to.idempotent_types.contains(added.request.type), added.timeout};
+    added.spread = std::make_unique<spread_call>(
+        spread_call{to.idempotent_types.contains(added.request.type), added.timeout});
     added.request.order = unordered_call;
     to.pool->add_call(added.started_at);
   } else if (to.pool) {
-    added.node = at.empty() ? node().id : node_id_of(at);
+    added.node = at.empty() || at == node().name ? node().id : node_id_of(at);
   }
-  added.bytes = sizeof(call) + added.request.body->sizeInWords() * sizeof(capnp::word);
+  const auto [root, body_words] = open_body(*added.request.body);
+  added.body = root;
+  added.bytes = sizeof(call) + body_words * sizeof(capnp::word);
   // Remember the rights of an outside client, which may be withdrawn while the call waits.
   if (added.request.client != no_outside_caller)
     added.withdrawal_count = node().access.users->withdrawal_count();
@@ -142,7 +160,8 @@ outgoing_calls::call& outgoing_calls::add(receiver& to, actor_call&& request, st
     added.previous = std::exchange(*added.last, &added);
   }
   if (added.previous != nullptr) added.previous->next = &added;
-  memory_.add(added.bytes);
+  bytes_ += added.bytes;
+  if (!turns_.is_running()) memory_.set(bytes_);
   return added;
 }
 
@@ -152,7 +171,7 @@ void outgoing_calls::start_span(call& added, const std::string& traceparent) con
                                .callback = [](const call_outcome&) {},
                                .options = {.traceparent = traceparent},
                                .counted_as = added.request.counted_as};
-  if (auto observed = observe_call(node(), added.to.name, traced))
+  if (auto observed = observe_call(node(), added.to->name, traced))
     added.end_span = std::move(observed->callback);
 }
 
@@ -163,13 +182,13 @@ void outgoing_calls::start_span(call& added, const std::string& traceparent) con
 bool outgoing_calls::exceeds_limits(const call& added) const {
   static const std::size_t usual_max = singleton_config{}.requests_max;
   const auto& [count, bytes, last_calls] = *added.queue;
-  const auto count_max = added.to.singleton ? added.to.singleton->requests_max : usual_max;
+  const auto count_max = added.to->singleton ? added.to->singleton->requests_max : usual_max;
   if (count > count_max) return true;
 
   // The first call of a backlog always fits, so that each receiver makes progress.
   if (count == 1) return false;
   const auto all_calls_bytes_max = memory_.limit() / 2;
-  return memory_.bytes() > all_calls_bytes_max && bytes > all_calls_bytes_max / backlog_count_;
+  return bytes_ > all_calls_bytes_max && bytes > all_calls_bytes_max / backlog_count_;
 }
 
 /// Starts an attempt if an instance is known, and the previous call has gone there too.
@@ -179,8 +198,8 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
                 "the client closed its connection while the request was waiting");
   // The next tick rejects the call. If it were sent now, it would probably end as unknown.
   if (now >= deadline_of(waiting)) return;
-  const auto* instance = waiting.spread ? waiting.to.pool->choose(*waiting.spread, now)
-                                        : waiting.to.instances.find(waiting.node, now);
+  const auto* instance = waiting.spread ? waiting.to->pool->choose(*waiting.spread, now)
+                                        : waiting.to->instances.find(waiting.node, now);
   // An instance that has stopped with this node will not come back.
   if (instance == nullptr && waiting.node == node().id && node().departure->stopping_since_ms != 0)
     return fail(waiting, message::Reason::STOPPING, "the node is shutting down");
@@ -199,22 +218,31 @@ void outgoing_calls::try_send(call& waiting, time_point now) {
     return fail(waiting, message::Reason::RIGHTS_WITHDRAWN, rights_withdrawn_text);
 
   // A small frame may overtake a large one on the link, and would then arrive out of turn.
-  const bool is_behind_large =
+  auto& sent = waiting.sent.emplace(++last_number_, *instance);
+  sent.is_behind_large =
       previous && (previous->bytes > repeated_request_bytes_max || previous->sent->is_behind_large);
-  waiting.sent =
-      attempt{.number = ++last_number_, .instance = *instance, .is_behind_large = is_behind_large};
   if (waiting.spread)
-    waiting.sent->load = waiting.to.pool->start_attempt(*waiting.spread, instance->node, now);
-  if (instance->node != node().id) return transmit(waiting, now);
-  // The instance is on this node. An inbox neither loses nor repeats an entry, so the attempt is
-  // passed once. If the instance is gone, the request's destructor reports it as undelivered.
-  auto request = std::make_shared<actor_request>(
-      proxy_.handle(),
-      attempt_id{node().id, start_, waiting.slot, last_number_, waiting.request.order,
-                 waiting.previous_attempt()},
-      now, std::min(deadline_of(waiting), waiting.cancelled_at), waiting.request);
-  if (request->user() != 0) waiting.sent->local = request;
-  if (waiting.to.inbox) turns_.push(*waiting.to.inbox, std::move(request));
+    sent.load = waiting.to->pool->start_attempt(*waiting.spread, instance->node, now);
+  if (sent.instance.node == node().id)
+    push_to_inbox(waiting, now);
+  else
+    transmit(waiting, now);
+}
+
+/// An inbox neither loses nor repeats an entry, so the attempt is passed once. If the instance is
+/// gone, the request's destructor reports it as undelivered.
+void outgoing_calls::push_to_inbox(call& pending, time_point now) {
+  const attempt_id attempt{node().id,
+                           start_,
+                           pending.slot,
+                           pending.sent->number,
+                           pending.request.order,
+                           pending.previous_attempt()};
+  const auto deadline = std::min(deadline_of(pending), pending.cancelled_at);
+  auto request =
+      make_pooled<actor_request>(proxy_, attempt, now, deadline, pending.request, pending.body);
+  if (request->user() != 0) pending.sent->local = request;
+  if (pending.to->inbox) turns_.push(*pending.to->inbox, std::move(request));
 }
 
 void outgoing_calls::deliver(std::string_view actor, std::shared_ptr<actor_request> request) {
@@ -242,8 +270,8 @@ void outgoing_calls::transmit(call& pending, time_point now) {
     out.setUser(pending.request.holder.user);
     out.setEndUser(pending.request.holder.end_user);
     out.setSender(static_cast<std::uint32_t>(pending.request.sender));
-    out.setIsForAnyNode(pending.spread.has_value());
-    out.setActor(pending.to.name);
+    out.setIsForAnyNode(pending.spread != nullptr);
+    out.setActor(pending.to->name);
     out.setType(pending.request.type);
     const auto& origin = pending.request.origin;
     if (origin && !origin->caller.is_anonymous())
@@ -255,7 +283,7 @@ void outgoing_calls::transmit(call& pending, time_point now) {
       out.setRunsAlone(origin->runs_alone);
     }
     out.setInstance(pending.request.instance);
-    if (has_body) out.getBody().set(pending.request.body->getRoot<capnp::AnyPointer>().asReader());
+    if (has_body) out.getBody().set(pending.body);
   };
   auto head = proxy_envelope(node());
   // A repetition without a body must not overtake the original, or the receiver would report the
@@ -273,9 +301,10 @@ void outgoing_calls::transmit(call& pending, time_point now) {
 
   // The attempt has not left this node, so a spread call can try another instance at once.
   constexpr auto no_room = "the request is too large, or the link to its node is full";
-  if (pending.spread && error == errc::overloaded)
-    return on_spread_answer(pending, {outcome_kind::rejected, message::Reason::OVERLOADED, no_room},
-                            answer_source::host);
+  if (pending.spread && error == errc::overloaded) {
+    pending.outcome = {outcome_kind::rejected, message::Reason::OVERLOADED, no_room};
+    return on_spread_answer(pending, answer_source::host);
+  }
   if (pending.spread) return on_undelivered(pending);
   // Any other call waits until the link is up, unless the link has no room for it.
   pending.sent.reset();
@@ -299,31 +328,31 @@ time_point outgoing_calls::next_resend_time(const call& pending, time_point now)
   return std::max(usual, std::min(shared, last_chance));
 }
 
-/// Returns the slots of all calls, oldest first. The failure of one call may empty later slots.
-std::vector<std::optional<outgoing_calls::call>*> outgoing_calls::in_order() {
-  std::vector<std::optional<call>*> used;
-  for (auto& each : slots_)
-    if (each) used.push_back(&each);
-  std::ranges::sort(used, {}, [](const auto* each) { return (*each)->position; });
-  return used;
+/// Calls `visit(call&)` for the pending calls, oldest first. `visit` may end and start any calls.
+template <class Visit>
+void outgoing_calls::for_each_call(Visit visit) {
+  auto all = slots_;
+  std::erase(all, nullptr);
+  std::ranges::sort(all, {}, [](const auto& each) { return each->position; });
+  for (const auto& each : all)
+    if (each->queue != nullptr) visit(*each);
 }
 
 void outgoing_calls::send_waiting() {
-  for (const auto now = proxy_.now(); auto* slot : in_order())
-    if (auto& each = *slot; each && !each->sent) try_send(*each, now);
+  for_each_call([this, now = proxy_.now()](call& each) {
+    if (!each.sent) try_send(each, now);
+  });
 }
 
 /// Repeats the attempts that were sent to the node `other`, for the receiver `only` or for all. An
 /// instance there may have been replaced, and only that node can tell which attempts have ended
 /// with the old instance, and which have reached the new one.
-void outgoing_calls::resend_to(node_id other, const receiver* only) {
+void outgoing_calls::resend_to(node_id other, const call_receiver* only) {
   if (other == node().id) return;
-  const auto now = proxy_.now();
-  for (auto* slot : in_order()) {
-    auto& each = *slot;
-    const bool is_at_node = each && each->sent && each->sent->instance.node == other;
-    if (is_at_node && (only == nullptr || only == &each->to)) transmit(*each, now);
-  }
+  for_each_call([this, other, only, now = proxy_.now()](call& each) {
+    const bool is_at_node = each.sent && each.sent->instance.node == other;
+    if (is_at_node && (only == nullptr || only == each.to)) transmit(each, now);
+  });
 }
 
 /// Asks `other` to announce its instances.
@@ -345,21 +374,37 @@ void outgoing_calls::cancel(std::uint64_t caller) {
   }
 }
 
+/// Returns null for an attempt of an earlier process or of an ended call, or an abandoned one.
+pending_call* outgoing_calls::find_sent(const attempt_id& attempt) {
+  if (attempt.start != start_ || attempt.slot >= slots_.size()) return nullptr;
+  auto* const found = slots_[attempt.slot].get();
+  return found && found->sent && found->sent->number == attempt.number ? found : nullptr;
+}
+
+void outgoing_calls::on_reply(const attempt_id& attempt, std::string&& reply,
+                              answer_source source) {
+  auto* const pending = find_sent(attempt);
+  if (pending == nullptr) return;
+  pending->outcome.kind = outcome_kind::done;
+  pending->outcome.reply = std::move(reply);
+  if (pending->spread) return on_spread_answer(*pending, source);
+  release(*pending);
+}
+
 void outgoing_calls::on_answer(const attempt_id& attempt, attempt_outcome&& outcome,
                                answer_source source) {
-  // Ignore an answer to an earlier process, to a call that has ended, or to an abandoned attempt.
-  if (attempt.start != start_ || attempt.slot >= slots_.size()) return;
-  auto& pending = slots_[attempt.slot];
-  if (!pending || !pending->sent || pending->sent->number != attempt.number) return;
+  auto* const pending = find_sent(attempt);
+  if (pending == nullptr) return;
   if (!outcome) return on_undelivered(*pending);
-  outcome->is_passed_on = source == answer_source::callee;
-  if (pending->spread) return on_spread_answer(*pending, std::move(*outcome), source);
-  finish(*pending, std::move(*outcome));
+  pending->outcome = std::move(*outcome);
+  pending->outcome.is_passed_on = source == answer_source::callee;
+  if (pending->spread) return on_spread_answer(*pending, source);
+  finish(*pending);
 }
 
 /// Lets a call wait again, because its attempt has certainly not reached a handler.
 void outgoing_calls::on_undelivered(call& pending) {
-  forget_instance(pending.to, pending.sent->instance.node);
+  forget_instance(*pending.to, pending.sent->instance.node);
   // The later attempts of the same actor name this one as their predecessor, so the instance will
   // not start them either. They all wait again.
   for (auto* each = &pending; each != nullptr && each->sent; each = each->next) each->sent.reset();
@@ -369,7 +414,7 @@ void outgoing_calls::on_undelivered(call& pending) {
   try_send(pending, proxy_.now());
 }
 
-void outgoing_calls::forget_instance(receiver& of, node_id at) {
+void outgoing_calls::forget_instance(call_receiver& of, node_id at) {
   if (of.instances.forget(at) && of.pool) of.pool->refresh(proxy_.now());
 }
 
@@ -428,14 +473,15 @@ void outgoing_calls::on_node_status(const node_status_changed& change) {
   // A silent node may only be paused or cut off, and can still reply.
   if (change.cause == status_cause::none || change.cause == status_cause::silence) return;
   // The process is gone, so no reply will come.
-  for (auto& each : slots_)
-    if (each && each->sent && each->sent->instance.node == change.node)
-      on_instance_lost(*each, each->to.name + " has not replied, and its node " +
-                                  node().name_of(change.node) + " " + change.reason);
+  for_each_call([&](call& each) {
+    if (each.sent && each.sent->instance.node == change.node)
+      on_instance_lost(each, each.to->name + " has not replied, and its node " +
+                                 node().name_of(change.node) + " " + change.reason);
+  });
 }
 
 bool outgoing_calls::has_sent(std::uint64_t type, node_id to) const {
-  return std::ranges::any_of(slots_, [&](const std::optional<call>& each) {
+  return std::ranges::any_of(slots_, [&](const auto& each) {
     return each && each->request.type == type && each->sent && each->sent->instance.node == to;
   });
 }
@@ -443,27 +489,31 @@ bool outgoing_calls::has_sent(std::uint64_t type, node_id to) const {
 void outgoing_calls::stop() {
   is_stopping_ = true;
   // The sent calls stay, because their replies may still come.
-  for (auto& each : slots_)
-    if (each && !each->sent) fail(*each, message::Reason::STOPPING, "the node is shutting down");
+  for_each_call([this](call& each) {
+    if (!each.sent) fail(each, message::Reason::STOPPING, "the node is shutting down");
+  });
 }
 
 void outgoing_calls::abandon() {
   // The proxy is ending already, and must not be told to quit.
   on_idle_ = [] {};
-  for (auto& each : slots_)
-    if (each)
-      fail(*each, message::Reason::STOPPING,
+  // An outcome may start another call.
+  while (size() > 0)
+    for_each_call([this](call& each) {
+      fail(each, message::Reason::STOPPING,
            "the node stopped serving before the request had an outcome");
+    });
 }
 
 // -- Further attempts of spread calls
 
 /// Handles the outcome of an attempt of a spread call, which either ends the call, or sends it on
 /// to another instance.
-void outgoing_calls::on_spread_answer(call& pending, call_outcome&& outcome, answer_source source) {
+void outgoing_calls::on_spread_answer(call& pending, answer_source source) {
+  const auto& outcome = pending.outcome;
   const auto now = proxy_.now();
   const auto at = pending.sent->instance.node;
-  auto& pool = *pending.to.pool;
+  auto& pool = *pending.to->pool;
   if (!lets_send_wait(pending.request, outcome)) pool.record_outcome(at, outcome, source, now);
   switch (effect_of_answer(*pending.spread, outcome, source)) {
     case answer_effect::ends_call: break;
@@ -474,13 +524,14 @@ void outgoing_calls::on_spread_answer(call& pending, call_outcome&& outcome, ans
       if (!has_time_for_attempt(pending, now) || !pool.has_candidate(*pending.spread, now)) break;
       if (source == answer_source::callee && !pool.try_take_retry_token(now)) break;
       pending.sent.reset();
+      pending.outcome = {};
       return try_send(pending, now);
     case answer_effect::repeats:
       // The instance has ended, perhaps after executing the call.
-      forget_instance(pending.to, at);
+      forget_instance(*pending.to, at);
       if (may_repeat(pending, now)) return repeat(pending, now);
   }
-  finish(pending, std::move(outcome));
+  finish(pending);
 }
 
 /// Returns false if try_send() would not start a further attempt of the sent call any more.
@@ -491,13 +542,14 @@ bool outgoing_calls::has_time_for_attempt(const call& pending, time_point now) c
 /// Returns true if a sent call may leave its instance, although that may have executed the call.
 bool outgoing_calls::may_repeat(const call& pending, time_point now) const {
   return pending.spread && has_time_for_attempt(pending, now) &&
-         pending.to.pool->may_repeat(*pending.spread, pending.sent->instance.node);
+         pending.to->pool->may_repeat(*pending.spread, pending.sent->instance.node);
 }
 
 /// Abandons the attempt, whose answer no longer counts, and starts another one when that is
 /// allowed.
 void outgoing_calls::repeat(call& pending, time_point now) {
   pending.sent.reset();
+  pending.outcome = {};
   pending.spread->is_in_doubt = true;
   pending.spread->needs_retry_token = true;
   try_send(pending, now);
@@ -513,8 +565,10 @@ void outgoing_calls::on_instance_lost(call& pending, const std::string& text) {
 // -- Outcomes
 
 /// Ends a call without an answer: as unknown if it has been sent, and otherwise as rejected.
-void outgoing_calls::fail(call& ended, message::Reason reason, const std::string& text) {
-  finish(ended, {ended.sent ? outcome_kind::unknown : outcome_kind::rejected, reason, text});
+void outgoing_calls::fail(call& ended, message::Reason reason, std::string_view text) {
+  const auto kind = ended.sent ? outcome_kind::unknown : outcome_kind::rejected;
+  ended.outcome = {kind, reason, std::string{text}};
+  finish(ended);
 }
 
 /// Rejects a call for overload. A call with an order stays in its list until the caller's handler
@@ -530,8 +584,9 @@ void outgoing_calls::refuse(call& waiting, const std::string& text) {
   });
 }
 
-/// Ends a call with `outcome`, and rejects the unsent calls that are ordered behind a failure.
-void outgoing_calls::finish(call& ended, call_outcome&& outcome) {
+/// Ends a call with its `outcome`, and rejects the unsent calls that are ordered behind a failure.
+void outgoing_calls::finish(call& ended) {
+  auto& outcome = ended.outcome;
   // A rejection promises that the call was not executed. That holds only for the last attempt, so
   // the outcome is unknown if an earlier attempt was abandoned without an answer.
   if (outcome.kind == outcome_kind::rejected && ended.spread && ended.spread->is_in_doubt) {
@@ -549,18 +604,19 @@ void outgoing_calls::finish(call& ended, call_outcome&& outcome) {
     for (auto* each = *ended.last; each != &ended && !each->sent; each = each->previous)
       unsent = each;
   }
-  release(ended, std::move(outcome));
+  release(ended);
   while (unsent != nullptr) {
     auto* const next = unsent->next;
-    release(*unsent,
-            {outcome_kind::rejected, message::Reason::OUT_OF_ORDER, earlier_call_failed_text});
+    unsent->outcome = {outcome_kind::rejected, message::Reason::OUT_OF_ORDER,
+                       earlier_call_failed_text};
+    release(*unsent);
     unsent = next;
   }
 }
 
-/// Frees the slot of `ended`, and passes `outcome` to its caller.
-void outgoing_calls::release(call& ended, call_outcome&& outcome) {
-  record(ended, outcome);
+/// Frees the slot of `ended`, and passes its `outcome` to the caller.
+void outgoing_calls::release(call& ended) {
+  record(ended);
 
   // Unlink the call from the pending calls of its actor.
   if (ended.previous != nullptr) ended.previous->next = ended.next;
@@ -569,39 +625,50 @@ void outgoing_calls::release(call& ended, call_outcome&& outcome) {
   else if (ended.last != nullptr)
     *ended.last = ended.previous;
 
-  // The answer may start another call, so it runs only after the slot is free.
-  auto answer = std::move(ended.request.answer);
-  const auto inbox = std::move(ended.request.inbox);
-  --ended.queue->count;
-  if (ended.queue->count == 0) --backlog_count_;
-  ended.queue->bytes -= ended.bytes;
-  memory_.remove(ended.bytes);
+  // The caller may start another call, so it learns the outcome only after the slot is free.
+  auto& queue = *std::exchange(ended.queue, nullptr);
+  --queue.count;
+  if (queue.count == 0) --backlog_count_;
+  queue.bytes -= ended.bytes;
+  bytes_ -= ended.bytes;
   free_slots_.push_back(ended.slot);
-  slots_[free_slots_.back()].reset();
+  std::shared_ptr<inbox_task> answer = std::move(slots_[ended.slot]);
 
-  answer->store(std::move(outcome));
+  // The caller's handles keep the record, but not what the call has held.
+  ended.sent.reset();
+  ended.request.body.reset();
+  ended.request.room.reset();
+  const auto inbox = std::move(ended.request.inbox);
+  // A client outside the node's actors may ask for the metrics as soon as it has its outcome.
+  if (!inbox || !turns_.is_running()) {
+    tally_.end_calls(proxy_.now());
+    report();
+  }
   if (inbox)
-    turns_.push(*inbox, task{std::move(answer)});
+    turns_.push(*inbox, std::move(answer));
   else
     (*answer)();
   if (is_stopping_ && size() == 0) on_idle_();
 }
 
-/// Counts `outcome` in the metrics and, for a singleton, in the failures that the status reports.
-/// Also ends the span of the call.
-void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
-  using message::Reason;
-  auto& to = ended.to;
-  const auto now = proxy_.now();
+/// Counts the outcome in the metrics, and ends the span of the call.
+void outgoing_calls::record(const call& ended) {
+  auto& to = *ended.to;
+  const auto& outcome = ended.outcome;
   if (const auto type = ended.request.counted_as) {
     const auto [series, is_new] = to.series.try_emplace(*type);
     if (is_new) series->second = node().telemetry->series_of_type(to.name, *type);
-    tally_.add(series->second, result_of(outcome.kind, outcome.reason), now - ended.started_at);
-    // A client outside the node's actors may ask for the metrics as soon as it has its outcome.
-    if (!ended.request.inbox || !turns_.is_running()) tally_.flush();
+    tally_.add(series->second, result_of(outcome.kind, outcome.reason), ended.started_at);
   }
   if (ended.end_span) ended.end_span({outcome.kind, outcome.reason});
-  if (!to.singleton) return;  // The status has a row only for a singleton.
+  if (ended.trace) ended.trace(outcome);
+  if (to.singleton) record_for_status(ended);  // The status has a row only for a singleton.
+}
+
+void outgoing_calls::record_for_status(const call& ended) {
+  using message::Reason;
+  const auto& to = *ended.to;
+  const auto& outcome = ended.outcome;
   if (outcome.kind == outcome_kind::unknown)
     node()
         .metrics
@@ -616,6 +683,7 @@ void outgoing_calls::record(const call& ended, const call_outcome& outcome) {
   // A call with a short timeout of its own may fail on a healthy cluster, and so does not count.
   const auto usual = node().timing.request_timeout;
   if (ended.timeout < usual || lets_send_wait(ended.request, outcome)) return;
+  const auto now = proxy_.now();
   if (is_silent || outcome.reason == Reason::OVERLOADED)
     node().observed->failures.record_failure(to.name, outcome.text, /*lacks_room=*/!is_silent, now);
   if (is_silent) node().observed->failures.record_silence(to.name, now, usual);
@@ -641,14 +709,14 @@ time_point outgoing_calls::deadline_of(const call& pending) const {
 /// may yet reply, because a handler can outlast its lease.
 bool outgoing_calls::has_moved_away(call& pending, time_point now) {
   auto& sent = *pending.sent;
-  const auto* current = pending.to.instances.find(pending.node, now);
+  const auto* current = pending.to->instances.find(pending.node, now);
   // The grace period starts when another node announces the singleton, and ends if the singleton
   // returns.
   if (current != nullptr && current->node == sent.instance.node) sent.replaced_at.reset();
   if (current != nullptr && current->node != sent.instance.node && !sent.replaced_at)
     sent.replaced_at = now;
   return sent.replaced_at && !node().observed->links.is_running(sent.instance.node) &&
-         now - *sent.replaced_at >= pending.to.singleton->heartbeat * failover_grace_heartbeats;
+         now - *sent.replaced_at >= pending.to->singleton->heartbeat * failover_grace_heartbeats;
 }
 
 void outgoing_calls::time_out(call& pending) {
@@ -658,22 +726,22 @@ void outgoing_calls::time_out(call& pending) {
     auto text = describe_receiver(pending) + " has no running instance within reach";
     if (!pending.request.is_send())
       text = "request timed out: " + text + ", and too little is left of " + timeout;
-    return fail(pending, pending.to.singleton ? Reason::NO_LEADER : Reason::UNREACHABLE, text);
+    return fail(pending, pending.to->singleton ? Reason::NO_LEADER : Reason::UNREACHABLE, text);
   }
-  call_outcome silence{
+  pending.outcome = {
       outcome_kind::unknown, Reason::TIMED_OUT,
       "request timed out after " + timeout + ": " + describe_receiver(pending) + " did not reply"};
   // The timeouts of an impatient client say nothing about the instance.
   if (pending.spread && pending.timeout >= node().timing.request_timeout)
-    pending.to.pool->record_outcome(pending.sent->instance.node, silence, answer_source::handler,
-                                    proxy_.now());
-  finish(pending, std::move(silence));
+    pending.to->pool->record_outcome(pending.sent->instance.node, pending.outcome,
+                                     answer_source::handler, proxy_.now());
+  finish(pending);
 }
 
 /// Returns the actor's name and, if the call has one, its node.
 std::string outgoing_calls::describe_receiver(const call& pending) const {
   const auto at = pending.sent ? pending.sent->instance.node : pending.node;
-  return pending.to.name + (at.is_none() ? "" : " on " + node().name_of(at));
+  return pending.to->name + (at.is_none() ? "" : " on " + node().name_of(at));
 }
 
 /// Does what is due for one call at a tick. The first case that applies decides:
@@ -692,16 +760,16 @@ void outgoing_calls::check(call& pending, time_point now, std::set<node_id>& wan
                             describe_receiver(pending) + " is gone, because its node was removed");
 
   // The announcement of the instance may have been lost, so ask for it.
-  if (!pending.sent && !at.is_none() && pending.to.instances.find(at, now) == nullptr)
+  if (!pending.sent && !at.is_none() && pending.to->instances.find(at, now) == nullptr)
     wanted.insert(at);
   if (!pending.sent || !is_remote) return;
-  if (pending.to.singleton && has_moved_away(pending, now))
+  if (pending.to->singleton && has_moved_away(pending, now))
     return fail(pending, Reason::UNREACHABLE,
                 describe_receiver(pending) + " was replaced before it replied");
   // A silent node may still reply, so the call stays there while it has nowhere else to go.
-  const bool is_stranded = pending.spread && pending.to.pool->is_unreachable(at);
+  const bool is_stranded = pending.spread && pending.to->pool->is_unreachable(at);
   const bool may_leave = is_stranded && (pending.request.is_send() || may_repeat(pending, now));
-  if (may_leave && pending.to.pool->has_candidate(*pending.spread, now))
+  if (may_leave && pending.to->pool->has_candidate(*pending.spread, now))
     return on_instance_lost(pending, describe_receiver(pending) + " is no longer reachable");
   // The request or its reply may have been lost.
   if (now >= pending.sent->resend_at) transmit(pending, now);
@@ -715,8 +783,7 @@ void outgoing_calls::tick() {
   std::set<node_id> wanted;
   for (auto& [name, each] : receivers_)
     if (each.pool) each.pool->tick(now, wanted);
-  for (auto* slot : in_order())
-    if (*slot) check(**slot, now, wanted);
+  for_each_call([&](call& each) { check(each, now, wanted); });
   for (const auto each : wanted) query(each);
   send_waiting();
 
@@ -730,7 +797,7 @@ void outgoing_calls::tick() {
 
   // An idle proxy needs neither slots nor a timer.
   if (size() == 0) {
-    slots_.clear();
+    slots_ = decltype(slots_){};
     free_slots_.clear();
     return;
   }
@@ -745,9 +812,8 @@ void outgoing_calls::tick() {
           end);
 }
 
-/// Makes tick() run at `due` at the latest.
-void outgoing_calls::wake_by(time_point due, time_point now) {
-  if (alarm_.bring_forward(due)) proxy_.after(due - now, alarm_.arm([this] { tick(); }));
+void outgoing_calls::set_alarm(duration delay) {
+  proxy_.after(delay, alarm_.arm([this] { tick(); }));
 }
 
 }  // namespace understudy

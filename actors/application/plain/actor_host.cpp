@@ -3,7 +3,7 @@
 // 1. It has its turn in the inbox. The request_gate holds it back until the object is ready, for
 // example during start().
 // 2. admit() runs it at once, or queues it in the node's request_scheduler.
-// 3. handle_request() checks its order, its deadline and the limits, and calls the handler.
+// 3. select_handler() checks its order, its deadline and the limits. handle_request() calls that.
 // 4. run_part() turns the handler's reply or exception into the outcome.
 // 5. expire_handlers() ends a coroutine that has long outlived its request.
 //
@@ -19,8 +19,11 @@
 #include "actors/application/plain/job_runner.hpp"
 #include "actors/entity/entity_host.hpp"
 #include "actors/entity/work/stored_record.hpp"
+#include "runtime/core/records/unknown_fields.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/service/execute.hpp"
+
+#include <fmt/format.h>
 
 #include <bit>
 #include <utility>
@@ -65,19 +68,21 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
                        call_transport* transport)
     : node_actor(config, std::move(context)),
       receiver_(std::move(receiver)),
-      // A request that is dropped unread goes back to its caller's node, for the next instance.
-      inbox_(std::make_shared<actor_inbox>(*this,
-                                           [this](const auto& request) {
-                                             if (!is_object_stopped()) gate_->admit(request);
-                                           })),
+      inbox_(std::make_shared<actor_inbox>(
+          *this, [this](auto&& request, time_point at) { take_request(std::move(request), at); })),
       object_(std::move(object)),
       epoch_(start.epoch),
       isolation_(isolation_periods(node().timing), now()) {
   // Running in time slices makes calls between actors cheap. It does not suit the actor of a TCP
   // connection: the requests that one poll has read would be split over several log entries.
-  if (dynamic_cast<connection*>(object_.get()) == nullptr) run_in_slices();
-  for (auto& each : receiver_.handlers)
+  const bool is_connection = dynamic_cast<connection*>(object_.get()) != nullptr;
+  if (!is_connection) run_in_slices();
+  // These two override after_message() and may_run().
+  if (is_connection || receiver_.is_singleton) inbox_->separate_entries();
+  for (auto& each : receiver_.handlers) {
     each.label = intern_handler_label(each.name() + " to " + receiver_.name);
+    each.checks_numbers = each.is_public && has_finite_numbers(each.request);
+  }
 
   // Connect the object, whose constructor has run without a host.
   object_->scope_ = &scope_;
@@ -115,7 +120,10 @@ void actor_host::intercept(kj::FunctionParam<void()> handle_message) {
     if (const auto parked = check_own_code(node(), receiver_, own_work_))
       return end_as_parked(parked->cause);
 
-  const handler_scope labeled{node().ports, own_work_};
+  // The entries of the inbox name their own work. The actor of a connection also runs the
+  // application's code after each message.
+  std::optional<handler_scope> labeled;
+  if (!is_guest() || own_work_.subject.has_key()) labeled.emplace(node().ports, own_work_);
   const auto running = scope_.enter();
   if (may_run())
     handle_message();
@@ -138,21 +146,32 @@ void actor_host::on_exit_request(caf::exit_msg& exit) {
   inbox_->run_after_entries(task{[this] { stop_object(); }});
 }
 
-/// Runs or queues a request that has passed the gate.
-void actor_host::admit(const std::shared_ptr<actor_request>& request) {
-  const auto user = request->user();
-  const bool is_from_actor = user == 0;
+// A request that is dropped unread goes back to its caller's node, for the next instance.
+void actor_host::take_request(std::shared_ptr<actor_request>&& request, time_point at) {
+  if (is_object_stopped()) return request.reset();
+  if (gate_->holds_requests()) return gate_->add(request);
+  admit(std::move(request), at);
+}
 
+/// Runs or queues a request that has passed the gate at the time `at`.
+void actor_host::admit(std::shared_ptr<actor_request>&& request, time_point at) {
   // The call of an actor runs at once, unless it would overtake queued requests. Requests to a CAF
   // actor never queue here, because its feeder paces them, and they do not run on the event loop.
-  if (receiver_.is_caf_actor || (is_from_actor && queued_count_ == 0))
-    return handle_request(request);
+  if (receiver_.is_caf_actor || (request->user() == 0 && queued_count_ == 0))
+    handle_request(std::move(request), at);
+  else
+    schedule(request);
+}
 
+void actor_host::schedule(const std::shared_ptr<actor_request>& request) {
+  const auto user = request->user();
+  const bool is_from_actor = user == 0;
   const auto run = [this, request](const rejection* refusal) {
     --queued_count_;
     if (refusal != nullptr)
       return request->finish(call_outcome{outcome_kind::rejected, refusal->reason, refusal->text});
-    if (may_run()) handle_request(request);  // One turn runs several handlers.
+    // One turn runs several handlers.
+    if (may_run()) handle_request(std::shared_ptr{request}, now());
   };
   ++queued_count_;
 
@@ -176,17 +195,18 @@ std::size_t actor_reply_bytes_max(const node_context& node) {
   return node.entity_host->handler_bytes_max() / 2 * 5;
 }
 
+[[gnu::noinline]] void post_reply(actor_request& request, std::string&& reply) {
+  request.finish(call_outcome{.kind = outcome_kind::done, .reply = std::move(reply)});
+}
+
 /// Ends `request` with a reply, on any thread. In an actor's callback, that needs no message.
 /// Within a handler, which a current budget reveals, the proxy's work would count against that
 /// handler.
 void finish_with_reply(actor_request& request, std::string&& reply) {
-  attempt_outcome outcome{std::in_place};
-  outcome->kind = outcome_kind::done;
-  outcome->reply = std::move(reply);
   if (running_actor != nullptr && request_budget::current() == nullptr)
-    request.finish_on_loop(std::move(outcome));
+    request.reply_on_loop(std::move(reply));
   else
-    request.finish(std::move(outcome));
+    post_reply(request, std::move(reply));
 }
 
 /// Returns the function with which a responder completes `request`.
@@ -230,11 +250,50 @@ void report_expiry(const node_context& node, const char* handler) {
 
 }  // namespace
 
-/// The reply of one handler, which is built in the string that its outcome will own.
-struct actor_host::reply_buffer {
-  std::string bytes;
-  in_place_builder message{bytes, short_message_words};
-};
+/// Runs a handler, or a part of one if the handler is a coroutine. `part()` returns true if the
+/// handler has ended. Ends the request if the handler throws, or has ended without a responder.
+template <class Part>
+void actor_host::run_part(actor_request& request, const request_body& body,
+                          const handler_info& handler, reply_builder& reply, const Part& part) {
+  auto bytes = [&]() -> std::string {
+    request_budget budget{request_limits{.bytes_max = actor_reply_bytes_max(node())}, &reply};
+    try {
+      bool has_ended = false;
+      budget.run([&] { has_ended = part(); });
+
+      // The outcome comes later, from the responder or from a further part, unless the request has
+      // ended already.
+      if (handler.has_responder || !has_ended || !request.is_open()) return {};
+      // A coroutine may have been resumed by an awaitable of the application, and then has written
+      // its reply outside run_part(). Check the reply's size now.
+      if (handler.is_coroutine) budget.check_message(reply, size_in_bytes(reply));
+      return reply.to_bytes();
+    } catch (...) {
+      end_by_exception(request, body, handler, budget.has_stopped());
+      return {};
+    }
+  }();
+  if (bytes.empty()) return;
+  has_answered = true;
+  finish_with_reply(request, std::move(bytes));
+}
+
+/// Ends `request` by the current exception, and throws that again if it is a bug.
+void actor_host::end_by_exception(actor_request& request, const request_body& body,
+                                  const handler_info& handler, bool is_over_budget) {
+  // A rejection promises that nothing has changed. If a bug or a limit has stopped the handler
+  // halfway, the object keeps the changes so far, so the outcome is unknown.
+  if (is_over_budget || !request.end_by_expected_failure()) {
+    const auto cause = rejection_from_handler(node(), handler.label, handler.request, body.first);
+    const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
+    if (is_bug || is_over_budget)
+      request.finish(call_outcome{outcome_kind::unknown, cause.reason, cause.text});
+    else
+      request.refuse({outcome_kind::rejected, cause.reason, cause.text});
+    if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
+  }
+  has_answered = true;
+}
 
 /// The coroutines of one handler. Keeps the handler's parameters alive, and runs each part under
 /// the limits of the request.
@@ -245,7 +304,7 @@ class actor_host::handler_stack final : public coroutine_stack {
       : host_(host), request_(std::move(request)), body_(std::move(body)), handler_(handler) {
     // A handler that returns its reply writes nothing before it ends, and only a message with a
     // root has a size.
-    (void)reply_.message.getRoot<capnp::AnyPointer>();
+    (void)reply_.getRoot<capnp::AnyPointer>();
   }
   ~handler_stack() noexcept override {
     if (!place_) return;
@@ -253,7 +312,7 @@ class actor_host::handler_stack final : public coroutine_stack {
     host_.suspended_handlers_.erase(*place_);
   }
 
-  capnp::MessageBuilder& reply() { return reply_.message; }
+  capnp::MessageBuilder& reply() { return reply_; }
   /// Returns the time from which the handler must not continue.
   time_point expiry() const { return request_->deadline() + host_.node().timing.request_timeout; }
   /// Lists the handler as suspended, and counts its memory, which stays after its caller has left.
@@ -262,7 +321,7 @@ class actor_host::handler_stack final : public coroutine_stack {
     const auto frame_bytes = request_->frame_bytes();
     const auto local_words = frame_bytes == 0 ? body_.first.targetSize().wordCount : 0;
     charged_bytes_ = sizeof(actor_request) + frame_bytes +
-                     (local_words + reply_.message.sizeInWords()) * sizeof(capnp::word);
+                     (local_words + reply_.sizeInWords()) * sizeof(capnp::word);
     host_.scope_.lifetime().coroutine_bytes += charged_bytes_;
   }
   void run_part(kj::FunctionParam<void()> part) override {
@@ -291,80 +350,107 @@ class actor_host::handler_stack final : public coroutine_stack {
   std::shared_ptr<actor_request> request_;
   request_body body_;
   const handler_info& handler_;
-  reply_buffer reply_;
+  reply_builder reply_;
   std::optional<std::list<handler_stack*>::iterator> place_;
   std::size_t charged_bytes_ = 0;
   bool is_in_part_ = false;
 };
 
-void actor_host::handle_request(const std::shared_ptr<actor_request>& request) {
-  const auto at = now();
+/// Returns the handler that must run for `request`. Returns null if it has ended the request.
+const handler_info* actor_host::select_handler(const std::shared_ptr<actor_request>& request,
+                                               time_point at) {
+  using message::Reason;
   // A call that is out of turn goes back undelivered, and its node sends it again.
-  if (!order_.take_turn(*request, at)) return request->finish(std::nullopt);
+  if (!order_.take_turn(*request, at)) {
+    request->finish(std::nullopt);
+    return nullptr;
+  }
   // Reject a request that has little time left. Otherwise, under overload, every handler would
   // start just before its caller gives up, and all the work would be wasted.
   if (at >= request->start_limit())
-    return request->finish(call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
-                                        "request timed out while it waited for its turn at " +
-                                            receiver_.name + " on " + node().name});
+    return turn_down(*request, Reason::OVERLOADED,
+                     "request timed out while it waited for its turn at {0} on {1}");
   if (request->instance() != 0 && request->instance() != instance_)
-    return request->finish(call_outcome{outcome_kind::rejected, message::Reason::UNREACHABLE,
-                                        "that instance of " + receiver_.name + " has ended"});
-  if (request->type() == capnp::typeId<message::AttachMonitor>()) return attach_monitor(*request);
+    return turn_down(*request, Reason::UNREACHABLE, "that instance of {0} has ended");
+  if (request->type() == capnp::typeId<message::AttachMonitor>()) {
+    attach_monitor(*request);
+    return nullptr;
+  }
+
   const auto* handler = receiver_.find(request->type());
   if (handler == nullptr)
-    return request->finish(
-        call_outcome{outcome_kind::rejected, message::Reason::UNKNOWN_TYPE,
-                     receiver_.name + " on " + node().name + " has no handler for the request"});
+    return turn_down(*request, Reason::UNKNOWN_TYPE, "{0} on {1} has no handler for the request");
   // A suspended handler keeps its request and its results in memory. These may take half of the
   // memory limit, so that the services keep the other half.
   if (handler->is_coroutine && !suspended_handlers_.empty() &&
       scope_.lifetime().coroutine_bytes > coroutine_memory_.limit() / 2)
-    return request->finish(
-        call_outcome{outcome_kind::rejected, message::Reason::OVERLOADED,
-                     receiver_.name + " on " + node().name + " has too many suspended handlers"});
+    return turn_down(*request, Reason::OVERLOADED, "{0} on {1} has too many suspended handlers");
   if (request->is_send() && !admit_send(request))
-    return request->finish(call_outcome{
-        outcome_kind::rejected, message::Reason::OVERLOADED,
-        receiver_.name + " on " + node().name + " keeps a send that has thrown apart from others"});
+    return turn_down(*request, Reason::OVERLOADED,
+                     "{0} on {1} keeps a send that has thrown apart from others");
+  return handler;
+}
+
+std::nullptr_t actor_host::turn_down(actor_request& request, message::Reason reason,
+                                     const char* text) const {
+  request.finish(call_outcome{outcome_kind::rejected, reason,
+                              fmt::format(fmt::runtime(text), receiver_.name, node().name)});
+  return nullptr;
+}
+
+void actor_host::handle_request(std::shared_ptr<actor_request>&& taken, time_point at) {
+  const auto* const handler = select_handler(taken, at);
+  if (handler == nullptr) return;
 
   // From here on, the request counts as started, and will not be passed to another instance. A
   // request that has crashed nodes is still rejected.
-  const bool stays_open = handler->has_responder || handler->is_coroutine;
-  const auto body = request->start(stays_open ? track_open(request) : nullptr);
+  auto& request = *taken;
+  if (handler->has_responder || handler->is_coroutine) request.on_end(track_open(taken));
+  const auto body = request.start();
   const request_content content{body.first};
-  auto work = running_work::of_content(handler->label, request->sender(), content);
-  if (request->origin()) work.subject.item = request->origin()->work;
+  auto work = running_work::of_content(handler->label, request.sender(), content);
+  if (request.origin()) work.subject.item = request.origin()->work;
   if (const auto parked = check_parked(node(), work))
-    return request->finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text()});
+    return request.finish(call_outcome{outcome_kind::rejected, parked->reason, parked->text()});
 
   // Run the handler. A crash or a stall counts against this request.
   const handler_scope blamed{node().ports, work};
-  const request_scope on_behalf{request, request->origin()};
-  const auto invoke = [&](capnp::MessageBuilder& reply) {
-    invocation run{/*key=*/{}, /*now_ms=*/0, body.first, reply};
-    run.actor = object_.get();
-    if (handler->has_responder)
-      run.complete = make_deferred_reply(request, actor_reply_bytes_max(node()));
-    check_request(handler->request, body.first, handler->is_public);
-    if (handler->allow && !request->is_from_program())
-      require_access(*handler, run, request->origin() ? request->origin()->caller : principal{});
-    handler->run(run);
-    return std::move(run.handler);
-  };
-  if (handler->is_coroutine) {
-    // The request, its body and its reply must outlive this function, so they move to the heap.
-    const auto stack = std::make_shared<handler_stack>(*this, request, body, *handler);
-    stack->run_part([&] { stack->start(*invoke(stack->reply())); });
-    if (stack->has_root_ended()) return;
-    stack->on_first_suspension();
-    return schedule_expiry(at + node().timing.request_timeout);
-  }
-  reply_buffer reply;
-  run_part(*request, body, *handler, reply, [&] {
-    invoke(reply.message);
+  const request_scope on_behalf{std::move(taken), request.origin()};
+  if (handler->is_coroutine) return start_handler_stack(body, *handler, at);
+  reply_builder reply;
+  run_part(request, body, *handler, reply, [&] {
+    invoke(request, body, *handler, reply);
     return true;
   });
+}
+
+/// Calls `handler` for the current `request`. Returns its coroutine, if it is one.
+std::optional<coroutine<>> actor_host::invoke(const actor_request& request,
+                                              const request_body& body, const handler_info& handler,
+                                              capnp::MessageBuilder& reply) {
+  invocation run{/*key=*/{}, /*now_ms=*/0, body.first, reply};
+  run.actor = object_.get();
+  if (handler.has_responder)
+    run.complete = make_deferred_reply(actor_request::current(), actor_reply_bytes_max(node()));
+  // The program knows all fields that it has written itself.
+  if (!request.is_from_own_code() || handler.checks_numbers)
+    check_request(handler.request, body.first, handler.is_public);
+  if (handler.allow && !request.is_from_program())
+    require_access(handler, run, request.origin() ? request.origin()->caller : principal{});
+  handler.run(run);
+  return std::move(run.handler);
+}
+
+/// The current request, its body and its reply must outlive this function, so they move to the
+/// heap.
+void actor_host::start_handler_stack(const request_body& body, const handler_info& handler,
+                                     time_point at) {
+  const auto request = actor_request::current();
+  const auto stack = std::make_shared<handler_stack>(*this, request, body, handler);
+  stack->run_part([&] { stack->start(*invoke(*request, body, handler, stack->reply())); });
+  if (stack->has_root_ended()) return;
+  stack->on_first_suspension();
+  schedule_expiry(at + node().timing.request_timeout);
 }
 
 /// Returns false if `send` must wait in its outbox. See send_isolation.hpp.
@@ -409,7 +495,7 @@ void actor_host::attach_monitor(actor_request& request) {
     out.setIncarnation(node().incarnation);
     out.setEpoch(epoch_.value);
   });
-  request.finish_on_loop(call_outcome{.kind = outcome_kind::done, .reply = std::move(reply)});
+  request.reply_on_loop(std::move(reply));
   if (has_finished_) report_finished();
 }
 
@@ -419,44 +505,6 @@ void actor_host::report_finished() {
     report_instance_end(
         proxy, instance_,
         {end_reason::stopped, receiver_.name + " on " + node().name + " has finished"});
-}
-
-/// Runs a handler, or a part of one if the handler is a coroutine. `part` returns true if the
-/// handler has ended. Ends the request if the handler throws, or has ended without a responder.
-void actor_host::run_part(actor_request& request, const request_body& body,
-                          const handler_info& handler, reply_buffer& reply,
-                          kj::FunctionParam<bool()> part) {
-  std::optional<request_budget> budget{
-      std::in_place, request_limits{.bytes_max = actor_reply_bytes_max(node())}, &reply.message};
-  try {
-    bool has_ended = false;
-    budget->run([&] { has_ended = part(); });
-
-    // The outcome comes later, from the responder or from a further part, unless the request has
-    // ended already.
-    if (handler.has_responder || !has_ended || !request.is_open()) return;
-    reply.message.finish();
-    // A coroutine may have been resumed by an awaitable of the application, and then has written
-    // its reply outside run_part(). Check the reply's size now.
-    if (handler.is_coroutine) budget->check_message(reply.message, reply.bytes.size());
-  } catch (...) {
-    // A rejection promises that nothing has changed. If a bug or a limit has stopped the handler
-    // halfway, the object keeps the changes so far, so the outcome is unknown.
-    if (budget->has_stopped() || !request.end_by_expected_failure()) {
-      const auto cause = rejection_from_handler(node(), handler.label, handler.request, body.first);
-      const bool is_bug = cause.reason == message::Reason::INTERNAL_ERROR;
-      if (is_bug || budget->has_stopped())
-        request.finish(call_outcome{outcome_kind::unknown, cause.reason, cause.text});
-      else
-        request.refuse({outcome_kind::rejected, cause.reason, cause.text});
-      if (is_bug) throw;  // The object may be half changed, so a new object replaces it.
-    }
-    has_answered = true;
-    return;
-  }
-  budget.reset();
-  has_answered = true;
-  finish_with_reply(request, std::move(reply.bytes));
 }
 
 /// One timer serves all handlers. It is never more than a request timeout away, so no handler that

@@ -16,6 +16,7 @@
 #include "actors/application/calls/call_order.hpp"
 #include "actors/application/plain/actor_scope.hpp"
 #include "actors/application/plain/actor_transport.hpp"
+#include "actors/application/plain/reply_builder.hpp"
 #include "actors/application/plain/request_gate.hpp"
 #include "actors/application/plain/send_isolation.hpp"
 #include "actors/replication/replica/scheduling/request_queue.hpp"
@@ -84,7 +85,6 @@ class actor_host : public node_actor, public answering_actor {
  private:
   /// Only a coroutine keeps the object in `starting` or `stopping` beyond one message.
   enum class lifecycle { constructed, starting, running, stopping, stopped };
-  struct reply_buffer;
   class handler_stack;
   class lifecycle_stack;
 
@@ -100,18 +100,33 @@ class actor_host : public node_actor, public answering_actor {
   void intercept(kj::FunctionParam<void()> handle_message) final;
   running_work work_of_ending(const char* part) const;
   void on_exit_request(caf::exit_msg& exit);
-  void admit(const std::shared_ptr<actor_request>& request);
-  void handle_request(const std::shared_ptr<actor_request>& request);
+  [[gnu::always_inline]] inline void take_request(std::shared_ptr<actor_request>&& request,
+                                                  time_point at);
+  void admit(std::shared_ptr<actor_request>&& request, time_point at);
+  void schedule(const std::shared_ptr<actor_request>& request);
+  [[gnu::always_inline]] inline const handler_info* select_handler(
+      const std::shared_ptr<actor_request>& request, time_point at);
+  /// Rejects `request` with `text`, in which {0} is the actor's name, and {1} that of its node.
+  [[gnu::cold]] std::nullptr_t turn_down(actor_request& request, message::Reason reason,
+                                         const char* text) const;
+  void handle_request(std::shared_ptr<actor_request>&& taken, time_point at);
+  [[gnu::always_inline]] inline std::optional<coroutine<>> invoke(const actor_request& request,
+                                                                  const request_body& body,
+                                                                  const handler_info& handler,
+                                                                  capnp::MessageBuilder& reply);
+  void start_handler_stack(const request_body& body, const handler_info& handler, time_point at);
   bool admit_send(const std::shared_ptr<actor_request>& send);
   std::optional<time_point> arrival_of_oldest_send() const;
   void attach_monitor(actor_request& request);
+  template <class Part>
   void run_part(actor_request& request, const request_body& body, const handler_info& handler,
-                reply_buffer& reply, kj::FunctionParam<bool()> part);
+                reply_builder& reply, const Part& part);
+  void end_by_exception(actor_request& request, const request_body& body,
+                        const handler_info& handler, bool is_over_budget);
   void schedule_expiry(time_point due);
   void expire_handlers();
   void run_lifecycle_function(const lifecycle_function& function, std::function<void()> on_end);
   std::function<void()> track_open(const std::shared_ptr<actor_request>& request);
-  void on_request_ended(std::uint64_t number);
   void quit_if_drained();
   void end_open_requests();
   void destroy_object();

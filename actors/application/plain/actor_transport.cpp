@@ -18,6 +18,7 @@
 #include "runtime/core/calls/actor_options.hpp"
 #include "runtime/core/calls/coroutine_stack.hpp"
 #include "runtime/core/calls/invocation.hpp"
+#include "runtime/core/pooled.hpp"
 #include "runtime/core/users/idempotency_key.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/settings/user_directory.hpp"
@@ -39,8 +40,8 @@ struct held_watches {
 /// Spares each call the lookups by name.
 struct actor_transport::known_receiver : entities::located_receiver {
   /// Connects to the node's proxy, if necessary. Returns false if that is not running.
-  bool has_proxy(const node_context& node) {
-    if (!lifetime_of_calls.expired()) return true;
+  bool has_proxy(const node_context& node) { return !lifetime_of_calls.expired() || connect(node); }
+  [[gnu::noinline]] bool connect(const node_context& node) {
     const auto found = find_outgoing_calls(node);
     if (!found) return false;
     in_proxy = &found->receiver_named(info->name);
@@ -53,28 +54,30 @@ struct actor_transport::known_receiver : entities::located_receiver {
   // These three are only for a plain actor.
   std::weak_ptr<void> lifetime_of_calls = {};
   outgoing_calls* calls = nullptr;
-  outgoing_calls::receiver* in_proxy = nullptr;
+  call_receiver* in_proxy = nullptr;
 };
 
 namespace {
 
-/// The caller's record of one call, to which the handles of the call refer.
-struct awaited_call final : call_answer {
-  explicit awaited_call(const node_context& of) : node(of) {}
+/// What a call's handles share. A base of awaited_call, because it must exist before the other one.
+struct awaited_state {
+  detail::call_state state;
+};
 
-  void store(call_outcome&& outcome) override {
-    if (trace) trace(outcome);
-    state.store_outcome(std::move(outcome));
-  }
+/// The record of a call to which handles refer.
+struct awaited_call final : awaited_state, pending_call {
+  explicit awaited_call(const node_context& of)
+      : pending_call(state.place_of_outcome()), context(of) {}
+
   void operator()() override {
-    continue_work(node, work, [this] { state.complete_with_stored_outcome(); });
+    if (const auto* actor = detail::running_actor; actor && outcome.kind != outcome_kind::done)
+      state.report_unchecked_failure(actor->log_unchecked_failure);
+    continue_work(context, work, [this] { state.complete_with_placed_outcome(); });
   }
 
-  const node_context& node;
+  const node_context& context;
   /// The callbacks continue this work, so that a crash in them counts against it.
   const running_work work = current_work();
-  std::function<void(const call_outcome&)> trace;
-  detail::call_state state;
 };
 
 /// Passes the states of an entity to an actor. The actor shares the hub's thread, so the actor's
@@ -124,6 +127,11 @@ void check_service_name(const node_context& node, const std::string& name) {
     throw rejected{detail::actor_address_error(name, found->class_id, found->is_singleton)};
 }
 
+[[noreturn]] void refuse_node_of_singleton(const detail::receiver_info& singleton) {
+  throw rejected{
+      detail::actor_address_error(singleton.name, singleton.class_id, /*is_singleton=*/true)};
+}
+
 /// Removes the end user from `options`, and returns that user. Requests with different options
 /// cannot share a batch, so the user travels in each request instead.
 /// Throws `rejected` if the end user is invalid.
@@ -136,7 +144,8 @@ principal take_caller(submit_options& options) {
 
 /// Records that `request` is made for a visitor, who has no name that could travel with it.
 void accept_visitor(detail::call_request& request) {
-  auto& caller = request.options.on_behalf_of;
+  if (request.options.are_default()) return;
+  auto& caller = request.options->on_behalf_of;
   request.is_for_visitor = caller && caller->is_anonymous();
   if (request.is_for_visitor) caller.reset();
 }
@@ -144,8 +153,13 @@ void accept_visitor(detail::call_request& request) {
 /// Returns the share_id::end_user of `request`, which is 0 if the program acts on its own behalf.
 std::uint32_t end_user_of(const node_context& node, const detail::call_request& request) {
   if (request.is_for_visitor) return share_id::visitors;
-  const auto& caller = request.options.on_behalf_of;
+  const auto& caller = request.options->on_behalf_of;
   return caller ? share_id::end_user_of(caller->name, node.identity->id()) : 0;
+}
+
+sender_id current_sender() {
+  const auto* current = work_of_this_thread();
+  return current != nullptr ? current->work.subject.sender : sender_id::program;
 }
 
 /// Returns against whom a crash in the receiver of a call counts: the call's end user, or else the
@@ -154,8 +168,20 @@ std::uint32_t end_user_of(const node_context& node, const detail::call_request& 
 sender_id sender_of_call(const submit_options& options) {
   if (options.on_behalf_of && !options.on_behalf_of->name.empty())
     return sender_id_of(options.on_behalf_of->name, {});
-  const auto* current = work_of_this_thread();
-  return current != nullptr ? current->work.subject.sender : sender_id::program;
+  return current_sender();
+}
+
+/// Puts the options of `request` to the plain actor `to` into `asked`. Throws `rejected` if they
+/// are invalid.
+void apply_actor_options(const node_context& node, detail::call_request& request,
+                         const detail::receiver_info& to, actor_call& asked) {
+  auto& options = *request.options;
+  detail::check_actor_options(options);
+  asked.holder.end_user = end_user_of(node, request);
+  asked.sender = sender_of_call(options);
+  asked.timeout = options.timeout;
+  if (options.on_behalf_of) asked.origin = origin_of_caller(take_caller(options));
+  if (asked.holder.end_user != 0 && to.is_caf_actor) throw rejected{detail::no_caller_text};
 }
 
 /// Combines the call's idempotency key with its caller, so that the keys of different callers do
@@ -179,11 +205,12 @@ void post_when_running(node_actor& host, actor_key receiver, Message msg) {
              [&host, receiver, msg] { post_when_running(host, receiver, msg); });
 }
 
-/// Returns a callback for a gateway, which runs `answer`.
-outcome_handler callback_of(std::shared_ptr<call_answer>&& answer) {
-  return [answer = std::move(answer)](call_outcome&& result) {
-    answer->store(std::move(result));
-    (*answer)();
+/// Returns a callback for a gateway, which ends `call`.
+outcome_handler callback_of(std::shared_ptr<pending_call>&& call) {
+  return [call = std::move(call)](call_outcome&& result) {
+    call->outcome = std::move(result);
+    if (call->trace) call->trace(call->outcome);
+    (*call)();
   };
 }
 
@@ -260,26 +287,25 @@ actor_transport::~actor_transport() {
 }
 
 std::shared_ptr<detail::call_state> actor_transport::start_call(detail::call_request request) {
-  auto call = std::make_shared<awaited_call>(host_.node());
-  if (const auto* actor = detail::running_actor)
-    call->state.report_unchecked_failure(actor->log_unchecked_failure, &request);
-  call->trace = host_.node().ports.observer->trace_call(host_.name(), request);
+  const auto& node = host_.node();
+  auto call = make_pooled<awaited_call>(node);
+  call->state.name_after(request);
+  if (node.is_simulated()) call->trace = node.ports.observer->trace_call(host_.name(), request);
   std::shared_ptr<detail::call_state> state{call, &call->state};
   submit(std::move(request), std::move(call));
   return state;
 }
 
 void actor_transport::submit(detail::call_request&& request, outcome_handler callback) {
-  submit(std::move(request), std::make_shared<callback_answer>(std::move(callback)));
+  submit(std::move(request), make_pooled<callback_call>(std::move(callback)));
 }
 
-void actor_transport::submit(detail::call_request&& request, std::shared_ptr<call_answer> answer) {
+void actor_transport::submit(detail::call_request&& request, std::shared_ptr<pending_call>&& call) {
   using message::Reason;
   accept_visitor(request);
   const auto room = port_ ? port_->add_call(address_, body_bytes_of(request)) : nullptr;
   const auto reject = [&](std::uint64_t sequence, Reason reason, const char* text) {
-    reject_later(sequence, holding(room, callback_of(std::move(answer))),
-                 {outcome_kind::rejected, reason, text});
+    reject_later(sequence, std::move(call), room, reason, text);
   };
   // The calls of all connections of a port share one bound.
   if (port_ && !room)
@@ -291,8 +317,7 @@ void actor_transport::submit(detail::call_request&& request, std::shared_ptr<cal
   if (sequence != no_sequence && failed_sequences_.contains(sequence))
     return reject(no_sequence, Reason::OUT_OF_ORDER, earlier_call_failed_text);
   try {
-    check_end_user(request.options);
-    route(request, answer, room);
+    route(request, call, room);
   } catch (const forbidden& e) {
     reject(sequence_of(request), Reason::FORBIDDEN, e.what());
   } catch (const rejected& e) {
@@ -300,11 +325,13 @@ void actor_transport::submit(detail::call_request&& request, std::shared_ptr<cal
   }
 }
 
-/// Passes `rejection` to `callback` in a later task, because a callback must not run inside the
+/// Rejects `call` in a later task, because a callback must not run inside the
 /// function that made the call. Until then, the host cannot know of the failure, so its further
 /// calls of `sequence` are rejected too.
-void actor_transport::reject_later(std::uint64_t sequence, outcome_handler callback,
-                                   call_outcome rejection) {
+void actor_transport::reject_later(std::uint64_t sequence, std::shared_ptr<pending_call>&& call,
+                                   const ticket& room, message::Reason reason, const char* text) {
+  auto callback = holding(room, callback_of(std::move(call)));
+  call_outcome rejection{outcome_kind::rejected, reason, text};
   failed_sequences_.insert(sequence);
   host_.defer(
       [this, callback = std::move(callback), sequence, rejection = std::move(rejection)]() mutable {
@@ -334,18 +361,18 @@ std::size_t actor_transport::send_or_drop_queued() {
 }
 
 actor_transport::known_receiver& actor_transport::locate(const detail::call_address& to) {
-  auto found = std::ranges::find(receivers_, to.receiver_class, &known_receiver::class_id);
-  if (found == receivers_.end()) {
-    const auto located = host_.node().entity_host->locate(to.receiver_class);
-    found = receivers_.insert(found, {located, to.receiver_class});
-  }
-
-  const auto& info = *found->info;
-  if (found->service != nullptr)
+  const auto found = std::ranges::find(receivers_, to.receiver_class, &known_receiver::class_id);
+  auto& known = found != receivers_.end() ? *found : add_receiver(to.receiver_class);
+  if (known.service != nullptr)
     detail::check_entity_key(to.key);
-  else if (info.is_singleton && !to.key.empty())
-    throw rejected{detail::actor_address_error(info.name, info.class_id, info.is_singleton)};
-  return *found;
+  else if (known.info->is_singleton && !to.key.empty())
+    refuse_node_of_singleton(*known.info);
+  return known;
+}
+
+actor_transport::known_receiver& actor_transport::add_receiver(const char* class_id) {
+  receivers_.push_back({host_.node().entity_host->locate(class_id), class_id});
+  return receivers_.back();
 }
 
 /// Returns true if `to`, which names a class, stands for any instance of an actor on each node.
@@ -360,22 +387,31 @@ std::uint64_t actor_transport::sequence_of(const detail::call_request& request) 
   const auto& [to, key] = request.to;
   // There is no order for a host that keeps none, a record-level request, the wait for an open
   // request, a read at a weak level, or a call to any instance.
-  if (order_ == 0 || !to || request.resume || !request.options.reads.allows_writes()) return 0;
+  if (order_ == 0 || !to || request.resume || !request.options->reads.allows_writes()) return 0;
   if (is_any_instance(request.to)) return 0;
-  const auto user = request.options.on_behalf_of.value_or(principal{}).name;
+  const auto user = request.options->on_behalf_of.value_or(principal{}).name;
   // The length of the user's name keeps it apart from the key.
   return actor_key_of(fmt::format("{} {} {} {}{}", order_, to, user.size(), user, key)).value;
 }
 
 /// Passes `request` to the gateway of its service, or to the actor proxy.
-void actor_transport::route(detail::call_request& request, std::shared_ptr<call_answer>& answer,
+void actor_transport::route(detail::call_request& request, std::shared_ptr<pending_call>& call,
                             const ticket& room) {
-  detail::check_timeout(request.options.timeout);
+  if (!request.options.are_default()) {
+    check_end_user(*request.options);
+    detail::check_timeout(request.options->timeout);
+  }
   auto* const to = request.to.receiver_class != nullptr ? &locate(request.to) : nullptr;
-  if (to != nullptr && to->service == nullptr) return route_to_actor(request, *to, answer, room);
+  if (to != nullptr && to->service == nullptr)
+    route_to_actor(request, *to, call, room);
+  else
+    route_to_service(request, to, call, room);
+}
 
+void actor_transport::route_to_service(detail::call_request& request, const known_receiver* to,
+                                       std::shared_ptr<pending_call>& answer, const ticket& room) {
   const auto type = request.type_id;
-  const auto sender = sender_of_call(request.options);
+  const auto sender = sender_of_call(*request.options);
   const auto end_user = end_user_of(host_.node(), request);
 
   // A record-level request goes to the gateway of its service as it is.
@@ -383,7 +419,7 @@ void actor_transport::route(detail::call_request& request, std::shared_ptr<call_
     if (end_user != 0) throw rejected{detail::no_caller_text};
     check_service_name(host_.node(), request.to.key);
     execute_request call{type, request.body, holding(room, callback_of(std::move(answer))),
-                         request.options, type};
+                         *request.options, type};
     call.flow.sender = sender;
     scope_idempotency_key(call, {}, /*is_public=*/false);
     return gateways_->submit(request.to.key, std::move(call));
@@ -392,13 +428,13 @@ void actor_transport::route(detail::call_request& request, std::shared_ptr<call_
   // A request to an entity is wrapped in an Invoke, which names the entity and the end user.
   if (request.resume) detail::check_request_id(*request.resume);
   const auto sequence = sequence_of(request);
-  const auto caller = take_caller(request.options);
+  const auto caller = take_caller(*request.options);
   const auto* handler = to->info->find(type);
   const bool is_query = !request.body || (handler != nullptr && handler->is_read_only);
-  request.options.read_only |= is_query;
+  request.options->read_only |= is_query;
   execute_request call{
       capnp::typeId<message::Invoke>(), invoke_of(request, *to->info, caller, end_user),
-      callback_of(std::move(answer)), request.options, entity_call_type(to->info->name, type)};
+      callback_of(std::move(answer)), *request.options, entity_call_type(to->info->name, type)};
   call.flow = {
       .holder = {.end_user = end_user}, .sender = sender, .is_from_program = end_user == 0};
   const bool is_public = handler != nullptr && handler->is_public;
@@ -412,46 +448,45 @@ void actor_transport::route(detail::call_request& request, std::shared_ptr<call_
 }
 
 void actor_transport::route_to_actor(detail::call_request& request, known_receiver& to,
-                                     std::shared_ptr<call_answer>& answer, const ticket& room) {
-  auto& options = request.options;
-  detail::check_actor_options(options);
-  const share_id holder{.end_user = end_user_of(host_.node(), request)};
-  const auto sender = sender_of_call(options);
-  auto origin = options.on_behalf_of ? origin_of_caller(take_caller(options)) : nullptr;
-  if (holder.end_user != 0 && to.info->is_caf_actor) throw rejected{detail::no_caller_text};
+                                     std::shared_ptr<pending_call>& call, const ticket& room) {
+  auto& asked = call->request;
+  if (request.options.are_default())
+    asked.sender = current_sender();
+  else
+    apply_actor_options(host_.node(), request, *to.info, asked);
   const bool is_for_any_node = request.to.key.empty() && !to.info->is_singleton;
   const auto at = is_for_any_node ? detail::any_node : std::string_view{request.to.key};
-  const auto port = port_ ? port_->id : 0;
 
+  asked.type = request.type_id;
+  asked.body = std::move(request.body);
+  asked.inbox = inbox_;
+  asked.counted_as = request.type_id;
+  asked.order = order_;
+  asked.port = port_ ? port_->id : 0;
+  asked.room = room;
+  asked.instance = request.instance;
+  asked.is_from_own_code = detail::running_actor != nullptr;
   if (to.has_proxy(host_.node()))
-    return to.calls->start(*to.in_proxy,
-                           {.type = request.type_id,
-                            .body = std::move(request.body),
-                            .answer = std::move(answer),
-                            .inbox = inbox_,
-                            .timeout = options.timeout,
-                            .counted_as = request.type_id,
-                            .origin = std::move(origin),
-                            .holder = holder,
-                            .sender = sender,
-                            .order = order_,
-                            .port = port,
-                            .room = room,
-                            .instance = request.instance},
-                           at, options.traceparent);
+    to.calls->start(*to.in_proxy, std::move(call), at, request.options);
+  else
+    wait_for_proxy(request, to, call, at);
+}
 
-  // The proxy is also the actor's gateway, for whose start the call now waits.
-  if (origin) options.on_behalf_of = origin->caller;
-  gateways_->submit(to.info->name, {.type = request.type_id,
-                                    .body = std::move(request.body),
-                                    .callback = holding(room, callback_of(std::move(answer))),
-                                    .options = std::move(options),
-                                    .counted_as = request.type_id,
-                                    .flow = {.holder = holder, .sender = sender},
+/// The proxy is also the actor's gateway, for whose start the call now waits.
+void actor_transport::wait_for_proxy(detail::call_request& request, const known_receiver& to,
+                                     std::shared_ptr<pending_call>& call, std::string_view at) {
+  auto asked = std::exchange(call->request, {});
+  if (asked.origin) request.options->on_behalf_of = asked.origin->caller;
+  gateways_->submit(to.info->name, {.type = asked.type,
+                                    .body = std::move(asked.body),
+                                    .callback = holding(asked.room, callback_of(std::move(call))),
+                                    .options = std::move(*request.options),
+                                    .counted_as = asked.type,
+                                    .flow = {.holder = asked.holder, .sender = asked.sender},
                                     .node = std::string{at},
-                                    .order = order_,
-                                    .port = port,
-                                    .instance = request.instance});
+                                    .order = asked.order,
+                                    .port = asked.port,
+                                    .instance = asked.instance});
 }
 
 void actor_transport::start_watch(std::shared_ptr<detail::watch_state> watch) {
@@ -492,13 +527,13 @@ void actor_transport::hold_watches(bool is_held) {
 void actor_transport::subscribe(detail::call_request read,
                                 std::shared_ptr<subscription> watcher) try {
   accept_visitor(read);
-  check_end_user(read.options);
+  check_end_user(*read.options);
   const entities::located_receiver of = locate(read.to);
-  watcher->sender = sender_of_call(read.options);
+  watcher->sender = sender_of_call(*read.options);
   const auto end_user = end_user_of(host_.node(), read);
   watcher->end_user = end_user;
   watcher->is_from_program = end_user == 0;
-  auto invoke = invoke_of(read, *of.info, take_caller(read.options), end_user);
+  auto invoke = invoke_of(read, *of.info, take_caller(*read.options), end_user);
   post_when_running(
       host_, watch_hub_key(),
       understudy::start_watch{of.service->name(), std::move(invoke), std::move(watcher)});

@@ -13,8 +13,8 @@
 
 namespace understudy {
 
-class call_answer;
 class gateway_client;
+class pending_call;
 class subscription;
 struct held_watches;
 
@@ -55,17 +55,26 @@ class actor_transport final : public detail::call_transport {
   using ticket = detail::port_calls::ticket;
   struct known_receiver;
 
-  void submit(detail::call_request&& request, std::shared_ptr<call_answer> answer);
-  void reject_later(std::uint64_t sequence, outcome_handler callback, call_outcome rejection);
+  [[gnu::always_inline]] inline void submit(detail::call_request&& request,
+                                            std::shared_ptr<pending_call>&& call);
+  [[gnu::cold]] void reject_later(std::uint64_t sequence, std::shared_ptr<pending_call>&& call,
+                                  const ticket& room, message::Reason reason, const char* text);
   /// Throws `forbidden` if `options` name an end user who could pass for a user.
   void check_end_user(const submit_options& options) const;
-  /// These two functions take `answer`, unless they throw `rejected`.
-  void route(detail::call_request& request, std::shared_ptr<call_answer>& answer,
-             const ticket& room);
-  void route_to_actor(detail::call_request& request, known_receiver& to,
-                      std::shared_ptr<call_answer>& answer, const ticket& room);
+  /// These functions take `call`, unless they throw `rejected`.
+  [[gnu::always_inline]] inline void route(detail::call_request& request,
+                                           std::shared_ptr<pending_call>& call, const ticket& room);
+  [[gnu::always_inline]] inline void route_to_actor(detail::call_request& request,
+                                                    known_receiver& to,
+                                                    std::shared_ptr<pending_call>& call,
+                                                    const ticket& room);
+  void route_to_service(detail::call_request& request, const known_receiver* to,
+                        std::shared_ptr<pending_call>& answer, const ticket& room);
+  void wait_for_proxy(detail::call_request& request, const known_receiver& to,
+                      std::shared_ptr<pending_call>& call, std::string_view at);
   /// Throws `rejected` if the class is unknown or the key is invalid.
-  known_receiver& locate(const detail::call_address& to);
+  [[gnu::always_inline]] inline known_receiver& locate(const detail::call_address& to);
+  known_receiver& add_receiver(const char* class_id);
   /// Returns the value that `request` shares with the calls among which it keeps its order, or 0.
   std::uint64_t sequence_of(const detail::call_request& request);
   bool is_any_instance(const detail::call_address& to);

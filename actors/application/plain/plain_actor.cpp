@@ -11,6 +11,19 @@
 
 namespace understudy {
 
+namespace {
+
+// These two stay apart from the checks, which each call passes.
+[[noreturn, gnu::noinline]] void throw_misuse(const char* member, const char* rule) {
+  throw std::logic_error{std::string{member} + rule};
+}
+
+[[gnu::noinline]] void log_use_in_destructor(const detail::actor_scope& scope, const char* member) {
+  scope.log(member + std::string{" comes too late in a destructor: use stop()"});
+}
+
+}  // namespace
+
 std::string to_string(start_reason reason) {
   switch (reason) {
     case start_reason::first: return "first";
@@ -49,21 +62,21 @@ void detail::require_job_result(const call_state& job) {
 }
 
 detail::actor_scope& actor::scope(const char* member) const {
-  if (scope_ != nullptr && detail::running_actor == lifetime_) return *scope_;
   // A scope exists from start() on, but only the event loop may use it, while it runs this actor.
-  throw std::logic_error{
-      std::string{member} +
-      (scope_ == nullptr ? " is available from start() on, and not in the constructor"
-                         : " is available only in the actor's handlers and callbacks, and not in a "
-                           "job, on another thread, or after the actor has ended")};
+  if (scope_ == nullptr)
+    throw_misuse(member, " is available from start() on, and not in the constructor");
+  if (detail::running_actor != lifetime_)
+    throw_misuse(member,
+                 " is available only in the actor's handlers and callbacks, and not in a "
+                 "job, on another thread, or after the actor has ended");
+  return *scope_;
 }
 
 // Like scope(), for a member that registers a callback. In the actor's destructor, that callback
 // would never run. This only logs the mistake, because an exception there would end the process.
 detail::actor_scope& actor::scope_for_callback(const char* member) const {
   auto& checked = scope(member);
-  if (lifetime_->end.stop_requested())
-    checked.log(member + std::string{" comes too late in a destructor: use stop()"});
+  if (lifetime_->end.stop_requested()) log_use_in_destructor(checked, member);
   return checked;
 }
 
@@ -149,7 +162,7 @@ std::shared_ptr<detail::call_state> actor::submit_job(kj::Function<void(std::sto
                                                       bool observes_stop) {
   auto state = std::make_shared<detail::call_state>();
   auto& own = scope_for_callback("run_job()");
-  state->report_unchecked_failure(lifetime_->log_unchecked_failure, /*request=*/nullptr);
+  state->report_unchecked_failure(lifetime_->log_unchecked_failure);
   own.run_job(std::move(work), observes_stop,
               [state](call_outcome ended) { state->complete(std::move(ended)); });
   // Only the program knows what a job changes.

@@ -30,9 +30,9 @@ class request_gate final : public call_transport {
   using request_ptr = std::shared_ptr<actor_request>;
 
   /// The host of `scope` must own this object. `next` carries the calls and watches. `handle` runs
-  /// a request.
+  /// a request that has waited.
   request_gate(actor_scope& scope, call_transport& next,
-               std::function<void(const request_ptr&)> handle)
+               std::function<void(request_ptr&&, time_point)> handle)
       : scope_(scope), next_(next), handle_(std::move(handle)) {}
 
   std::shared_ptr<call_state> start_call(call_request request) override {
@@ -54,9 +54,10 @@ class request_gate final : public call_transport {
   }
 
   bool is_open() const { return awaited_.empty(); }
-  /// Handles `request` now or in its turn, or rejects it at its start_limit().
-  void admit(const request_ptr& request) {
-    if (is_open() && waiting_.empty()) return handle_(request);
+  /// Returns true if a new request must go to add().
+  bool holds_requests() const { return !is_open() || !waiting_.empty(); }
+  /// Handles `request` in its turn, or rejects it at its start_limit().
+  void add(const request_ptr& request) {
     report_if_start_is_stuck();
     waiting_.add({request}, request->frame_bytes());
   }
@@ -131,16 +132,16 @@ class request_gate final : public call_transport {
   /// Each request gets a task of its own, so that the host checks its lease in between.
   void release_next() {
     if (!is_open() || waiting_.empty()) return;
-    const auto request = waiting_.take_next().request;
+    auto request = waiting_.take_next().request;
     waiting_.end_turn(*request);
-    handle_(request);
+    handle_(std::move(request), host_.now());
     host_.defer([this] { release_next(); });
   }
 
   actor_scope& scope_;
   node_actor& host_ = scope_.host();
   call_transport& next_;
-  std::function<void(const request_ptr&)> handle_;
+  std::function<void(request_ptr&&, time_point)> handle_;
   std::map<std::uint64_t, obstacle> awaited_;
   waiting_requests<waiter> waiting_{scope_, [this] { reject_overdue(); }};
   std::function<void()> on_clear_;

@@ -601,7 +601,7 @@ void effect_runner::call_actor(const effect_id& id, const std::shared_ptr<attemp
          }});
   };
   execute_request call{.type = pending->getType(),
-                       .body = std::make_shared<detail::call_body>(),
+                       .body = detail::call_body::make(),
                        .callback = on_outcome,
                        .counted_as = pending->getType(),
                        .send = std::make_shared<const detail::request_origin>(

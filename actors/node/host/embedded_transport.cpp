@@ -234,10 +234,11 @@ std::shared_ptr<detail::call_state> embedded_transport::start_call(detail::call_
                                                 const call_outcome& failed) {
     if (const auto self = weak.lock()) self->log_unchecked_failure(name, failed);
   };
-  state->report_unchecked_failure(report, &request);
+  state->name_after(request);
+  state->report_unchecked_failure(report);
   pending_call call{state,
                     request.to.key.size() + (request.body ? size_in_bytes(*request.body) : 0),
-                    request.options.read_only, request.resume.value_or("")};
+                    request.options->read_only, request.resume.value_or("")};
 
   // A call that resumes earlier work is reported as still accepted, because that work goes on.
   const auto reject = [&](message::Reason reason, const std::string& text) {

@@ -10,9 +10,11 @@
 #include <understudy/service.hpp>
 
 #include "runtime/core/calls/receiver_info.hpp"
+#include "runtime/core/pooled.hpp"
 #include "runtime/core/strings.hpp"
 
 #include <algorithm>
+#include <cstring>
 #include <stdexcept>
 #include <utility>
 
@@ -23,20 +25,62 @@ namespace {
 constexpr std::size_t open_request_id_bytes_max = 32;
 constexpr std::size_t rejection_code_bytes_max = 64;
 
+/// The pool overwrites only the first word of a block, which is the place for the segment table.
+using segment_pool = block_pool<(1 + short_message_words) * sizeof(capnp::word), call_body>;
+
+/// Two cache lines, which hold a callback with a few captures.
+constexpr std::size_t pooled_continuation_bytes = 128;
+using continuation_pool = block_pool<pooled_continuation_bytes, continuation>;
+
 }  // namespace
 
-kj::ArrayPtr<capnp::word> call_body::allocateSegment(unsigned words_min) {
-  if (allocated_words_ == 0 && words_min <= first_segment_.size()) {
-    allocated_words_ = first_segment_.size();
-    return {first_segment_.data(), first_segment_.size()};
-  }
+std::shared_ptr<call_body> call_body::make() {
+  return make_pooled<call_body>();
+}
+
+call_body::~call_body() noexcept {
+  if (pooled_ == nullptr) return;
+  const auto used = getSegmentsForOutput()[0];
+  std::memset(static_cast<void*>(pooled_ + 1), 0, used.asBytes().size());
+  segment_pool::give_back(pooled_);
+}
+
+std::size_t call_body::heap_words_for(unsigned words_min) const {
+  // Cap'n Proto first asks for the root pointer alone, so the first segment always suffices.
+  if (pooled_ == nullptr) return 0;
   // Each further segment doubles the message, so that their number stays small. The limit keeps a
   // small field behind a very large one from zeroing as much memory again.
   constexpr std::size_t growth_words_max = (1u << 20) / sizeof(capnp::word);
-  const auto words = std::max<std::size_t>(words_min, std::min(allocated_words_, growth_words_max));
+  return std::max<std::size_t>(words_min, std::min(allocated_words_, growth_words_max));
+}
+
+kj::ArrayPtr<capnp::word> call_body::allocateSegment(unsigned words_min) {
+  const auto words = heap_words_for(words_min);
+  if (words == 0) {
+    pooled_ = static_cast<capnp::word*>(segment_pool::take());
+    allocated_words_ = short_message_words;
+    return {pooled_ + 1, short_message_words};
+  }
   allocated_words_ += words;
   further_segments_.push_back(std::make_unique<capnp::word[]>(words));
   return {further_segments_.back().get(), words};
+}
+
+void* continuation::operator new(std::size_t bytes) {
+  return bytes <= pooled_continuation_bytes ? continuation_pool::take() : ::operator new(bytes);
+}
+
+void continuation::operator delete(void* memory, std::size_t bytes) {
+  if (bytes <= pooled_continuation_bytes)
+    continuation_pool::give_back(memory);
+  else
+    ::operator delete(memory);
+}
+
+const submit_options& call_options::defaults() {
+  // Never destroyed, because another thread may still make a call while the process exits.
+  static const auto& none = *new submit_options{};
+  return none;
 }
 
 void check_request_id(std::string_view id) {
@@ -75,35 +119,9 @@ bool request_link::is_current() const {
          scope->follows_timer == follows_timer_;
 }
 
-void request_link::run(kj::FunctionParam<void()> code) const {
-  const auto on_behalf = enter();
-  if (!on_behalf.request) return code();
-  try {
-    code();
-  } catch (...) {
-    on_behalf.request->end_by_bug();
-    throw;
-  }
-}
-
-void request_link::run_callback(kj::FunctionParam<void()> callback) const {
-  run([&] {
-    try {
-      callback();
-    } catch (...) {
-      const auto request = lock();
-      const bool is_handled = request && !request->is_done() && request->end_by_expected_failure();
-      if (!is_handled) throw;
-    }
-  });
-}
-
-void call_state::report_unchecked_failure(const failure_reporter& report,
-                                          const call_request* request) {
-  report_ = report;
-  if (request == nullptr) return;
-  receiver_class_ = request->to.receiver_class;
-  if (request->type_id != 0) type_ = request->type;
+bool request_link::end_by_expected_failure() const {
+  const auto request = lock();
+  return request && !request->is_done() && request->end_by_expected_failure();
 }
 
 /// Returns a name such as "Add to counter". It has no key, and so can label a metric.
@@ -115,95 +133,98 @@ std::string call_state::name() const {
 }
 
 void call_state::complete(call_outcome&& result) {
-  std::unique_lock lock{mutex_};
+  std::unique_lock lock{lock_};
   if (is_complete_) return;
-  store_outcome(std::move(result));
-  run_callbacks(std::move(lock));
+  result_ = std::move(result);
+  lock.release();
+  run_callbacks();
 }
 
-/// Completes the call, whose outcome is stored. `lock` holds `mutex_`.
-void call_state::run_callbacks(std::unique_lock<std::mutex> lock) {
+void call_state::keep_failure() {
+  failure_.reset(new failed_call{report_ ? name() : "", result_, report_});
+}
+
+/// Completes the call, whose outcome is stored. Requires `lock_`, and releases it.
+void call_state::run_callbacks() {
+  std::unique_lock lock{lock_, std::adopt_lock};
   // result() reads the outcome without the lock, so the flag is set last.
-  if (result_->kind != outcome_kind::done)
-    failure_.reset(new failed_call{report_ ? name() : "", *result_, report_});
+  if (result_.kind != outcome_kind::done) keep_failure();
   is_complete_.store(true, std::memory_order_release);
-  if (const auto request = started_by_.lock()) request->end_operation(may_write_, result_->kind);
+  if (const auto request = started_by_.lock()) request->end_operation(may_write_, result_.kind);
 
   // Run the callbacks without the lock, because they usually read this call's reply.
   const auto first = std::move(first_);
   const auto further = std::move(further_);
   lock.unlock();
-  if (completed_) completed_->notify_all();
-  if (first.callback) run(first);
-  for (const auto& each : further) run(each);
+  if (blocking_) {
+    const std::lock_guard waiters{blocking_->mutex};
+    blocking_->completed.notify_all();
+  }
+  if (first) run(*first);
+  for (const auto& each : further) run(*each);
 }
 
-void call_state::belong_to_current_request(bool may_write) {
-  if (request_scope::innermost == nullptr || !request_scope::innermost->request) return;
-  auto& request = *request_scope::innermost->request;
-  request.begin_operation(may_write);
+void call_state::belong_to(const std::shared_ptr<running_request>& request, bool may_write) {
+  request->begin_operation(may_write);
 
-  const std::lock_guard lock{mutex_};
-  if (is_complete_) return request.end_operation(may_write, result_->kind);
-  started_by_ = request_link::current();
+  const std::lock_guard lock{lock_};
+  if (is_complete_) return request->end_operation(may_write, result_.kind);
+  started_by_ = request;
   may_write_ = may_write;
 }
 
-void call_state::run(const continuation& next) const {
+void call_state::run(continuation& next) const {
   if (failure_)
     if (const auto request = next.request.lock()) request->expect_check(failure_);
-  next.request.run_callback([&] { next.callback(); });
+  next.request.run_callback([&] { next.run(); });
 }
 
-void call_state::add_callback(shared_function<void()> callback) {
-  if (!add_callback_if_pending(callback)) callback();
-}
-
-bool call_state::add_callback_if_pending(shared_function<void()>& callback) {
-  const std::lock_guard lock{mutex_};
+bool call_state::continue_with(std::unique_ptr<continuation>& next) {
+  std::unique_lock lock{lock_};
   if (is_complete_) {
+    lock.unlock();
     if (const auto request = failure_ ? request_scope::current() : nullptr)
       request->expect_check(failure_);
     return false;
   }
-  auto& added = first_.callback ? further_.emplace_back() : first_;
-  added = {std::move(callback), request_link::current()};
+  if (first_)
+    further_.push_back(std::move(next));
+  else
+    first_ = std::move(next);
   return true;
 }
 
 void call_state::drop_callback() {
   // Destroy the callbacks after unlocking, because their captures may use this call.
-  std::unique_lock lock{mutex_};
+  std::unique_lock lock{lock_};
   const auto first = std::move(first_);
   const auto further = std::move(further_);
   lock.unlock();
 }
 
 void call_state::block() {
-  std::unique_lock lock{mutex_};
-  completed_->wait(lock, [this] { return is_complete(); });
+  std::unique_lock lock{blocking_->mutex};
+  blocking_->completed.wait(lock, [this] { return is_complete(); });
 }
 
 void call_state::wait() {
-  if (!waiter_)
+  if (!blocking_)
     throw std::logic_error{"wait() would block the node's event loop: use then() in an actor"};
-  if (!is_complete_) waiter_(*this);
+  if (!is_complete_) blocking_->waiter(*this);
 }
 
-const call_outcome& call_state::result() const {
+const call_outcome& call_state::pending_outcome() {
   // Never destroyed, because another thread may still ask while the process exits.
   static const auto& pending = *new call_outcome{};
-  if (!is_complete_) return pending;
-  if (failure_) failure_->is_checked = true;
-  return *result_;
+  return pending;
 }
 
 capnp::AnyPointer::Reader call_state::reply() {
   if (!is_complete_) throw std::logic_error{"the call is still pending: it has no reply"};
-  if (result_->kind != outcome_kind::done) throw call_failure{result()};
+  if (result_.kind != outcome_kind::done) throw call_failure{result()};
 
-  const std::lock_guard lock{mutex_};  // The first getRoot() initializes the reader.
-  if (!reader_) reader_.emplace(as_words(result_->reply), record_reader_options());
+  const std::lock_guard lock{lock_};  // The first getRoot() initializes the reader.
+  if (!reader_) reader_.emplace(as_words(result_.reply), record_reader_options());
   is_opened_.store(true, std::memory_order_relaxed);
   return reader_->getRoot<capnp::AnyPointer>();
 }

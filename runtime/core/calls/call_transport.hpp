@@ -13,9 +13,7 @@
 #include <capnp/message.h>
 #include <capnp/schema.h>
 #include <capnp/serialize.h>
-#include <kj/function.h>
 
-#include <array>
 #include <atomic>
 #include <condition_variable>
 #include <functional>
@@ -23,6 +21,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <thread>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -110,7 +109,7 @@ struct request_scope {
     return innermost ? innermost->request : nullptr;
   }
 
-  static inline thread_local const request_scope* innermost = nullptr;
+  static inline constinit thread_local const request_scope* innermost = nullptr;
   const std::shared_ptr<running_request> request;
   /// Outlasts `request`, so that a callback after the reply still acts for the same caller.
   const shared_origin origin;
@@ -146,13 +145,34 @@ class request_link {
   bool is_current() const;
   /// Makes this thread run for the request, while the result exists.
   request_scope enter() const { return request_scope{lock(), origin_, follows_timer_}; }
-  /// Runs `code` for the request. An exception ends the request, and goes on to fail the actor.
-  void run(kj::FunctionParam<void()> code) const;
+  /// Runs `code()` for the request. An exception ends the request, and goes on to fail the actor.
+  template <class Code>
+  void run(const Code& code) const {
+    const auto on_behalf = enter();
+    try {
+      code();
+    } catch (...) {
+      if (on_behalf.request) on_behalf.request->end_by_bug();
+      throw;
+    }
+  }
   /// Like run(), but an expected failure ends only the request. After a reply, nobody would learn
   /// of that failure, so it fails the actor too.
-  void run_callback(kj::FunctionParam<void()> callback) const;
+  template <class Callback>
+  void run_callback(const Callback& callback) const {
+    run([&] {
+      try {
+        callback();
+      } catch (...) {
+        if (!end_by_expected_failure()) throw;
+      }
+    });
+  }
 
  private:
+  /// Returns true if the current exception has ended the request.
+  bool end_by_expected_failure() const;
+
   std::weak_ptr<running_request> request_;
   shared_origin origin_;
   bool follows_timer_ = false;
@@ -161,20 +181,48 @@ class request_link {
 /// The size of the first segment of a request or a reply, in words. Most messages need no other.
 inline constexpr unsigned short_message_words = 64;
 
-/// The body of a call, which needs one allocation as long as it is short. A MallocMessageBuilder
-/// could borrow the first segment, but would zero it a second time in its destructor.
-class call_body final : public capnp::MessageBuilder {
+/// The body of a call. Its first segment comes from a pool, in which the segments stay zeroed, so a
+/// short body touches only the words that it needs.
+class call_body : public capnp::MessageBuilder {
  public:
-  /// Not defaulted, because std::make_shared() would then zero the whole builder first.
-  call_body() {}  // NOLINT(modernize-use-equals-default)
+  static std::shared_ptr<call_body> make();
 
- private:
+  call_body() {}  // NOLINT(modernize-use-equals-default): std::make_shared() would zero it first.
+  ~call_body() noexcept override;
+
+ protected:
+  /// Returns the word before the first segment, where a segment table fits. Requires a root.
+  capnp::word* table_place() const { return pooled_; }
+  /// Returns the size of the segment that allocateSegment() would add, or 0 for a pooled one.
+  std::size_t heap_words_for(unsigned words_min) const;
   kj::ArrayPtr<capnp::word> allocateSegment(unsigned words_min) override;
 
+ private:
+  capnp::word* pooled_ = nullptr;
   std::size_t allocated_words_ = 0;
-  std::array<capnp::word, short_message_words> first_segment_ = {};
   std::vector<std::unique_ptr<capnp::word[]>> further_segments_;
 };
+
+/// The options of one call. Most calls name none, and then need not construct or check any.
+class call_options {
+ public:
+  call_options() {}  // NOLINT(modernize-use-equals-default): like the constructor of call_body.
+  call_options(const submit_options& named) : named_(named) {}  // NOLINT(*-explicit-constructor)
+
+  bool are_default() const { return !named_; }
+  submit_options& operator*() { return named_ ? *named_ : named_.emplace(); }
+  const submit_options& operator*() const { return named_ ? *named_ : defaults(); }
+  submit_options* operator->() { return &**this; }
+  const submit_options* operator->() const { return &**this; }
+
+ private:
+  static const submit_options& defaults();
+
+  std::optional<submit_options> named_;
+};
+
+/// Takes the place of the submit_options of a call that names none.
+struct no_options {};
 
 /// The default `fill` function of a call, which leaves the request at its default values.
 struct no_fill {
@@ -202,13 +250,17 @@ struct call_address {
 };
 
 struct call_request {
+  call_request() = default;
+  call_request(const char* receiver_class, const std::string& key, capnp::StructSchema reply_type)
+      : to{receiver_class, key}, reply(reply_type) {}
+
   call_address to;
-  capnp::StructSchema type = {};
-  std::shared_ptr<capnp::MessageBuilder> body = {};  ///< Null to read the state of an entity.
-  capnp::StructSchema reply = {};
-  submit_options options = {};
+  capnp::StructSchema type;
+  std::shared_ptr<capnp::MessageBuilder> body;  ///< Null to read the state of an entity.
+  capnp::StructSchema reply;
+  call_options options;
   /// If set, the call runs no handler, and waits for the reply to the open request with this id.
-  std::optional<std::string> resume = {};
+  std::optional<std::string> resume;
   std::uint64_t type_id = 0;   ///< The id of `type`, or 0 without a `body`.
   std::uint64_t instance = 0;  ///< See execute_request::instance.
   /// True if the call is made for a visitor, whom `options.on_behalf_of` does not name.
@@ -220,35 +272,79 @@ void check_request_id(std::string_view id);
 /// Throws `rejected` unless `timeout` is a valid submit_options::timeout.
 void check_timeout(std::chrono::milliseconds timeout);
 
+/// The code that follows a call, on behalf of the request for which this object was created.
+class continuation {
+ public:
+  static void* operator new(std::size_t bytes);
+  static void operator delete(void* memory, std::size_t bytes);
+
+  virtual ~continuation() = default;
+  virtual void run() = 0;
+
+  const request_link request = request_link::current();
+};
+
+template <class Callback>
+std::unique_ptr<continuation> make_continuation(Callback&& callback) {
+  struct calling final : continuation {
+    explicit calling(Callback&& taken) : f(std::forward<Callback>(taken)) {}
+    ~calling() noexcept override {}  // NOLINT: that of a capture may be declared to throw.
+    void run() override { f(); }
+
+    std::decay_t<Callback> f;
+  };
+  // A closure that needs more alignment must not come from the pool.
+  if constexpr (alignof(calling) > alignof(std::max_align_t))
+    return make_continuation(shared_function<void()>{std::forward<Callback>(callback)});
+  else
+    return std::make_unique<calling>(std::forward<Callback>(callback));
+}
+
 /// The state that all copies of a call_result share. Thread-safe.
 class call_state final : public result_memory {
  public:
   /// `waiter` blocks until the call is complete.
-  explicit call_state(std::function<void(call_state&)> waiter) : waiter_(std::move(waiter)) {
-    completed_.emplace();
+  explicit call_state(std::function<void(call_state&)> waiter)
+      : blocking_(std::make_unique<blocking>()) {
+    blocking_->waiter = std::move(waiter);
   }
   /// Creates a call whose wait() throws. Not defaulted, like the constructor of call_body.
   call_state() {}                     // NOLINT(modernize-use-equals-default)
   ~call_state() noexcept override {}  // NOLINT: that of `reader_` is declared to throw.
 
+  /// Names the call in a report. Without a name, it is a job. Call before the call can complete.
+  void name_after(const call_request& request) {
+    receiver_class_ = request.to.receiver_class;
+    if (request.type_id != 0) type_ = request.type;
+  }
   /// Has `report` told if the call fails, and no code looks at the outcome. Call before the call
-  /// can complete. `request` is null for a job.
-  void report_unchecked_failure(const failure_reporter& report, const call_request* request);
+  /// can complete.
+  void report_unchecked_failure(const failure_reporter& report) { report_ = report; }
   /// Stores the outcome and runs the callbacks. Does nothing if the call is already complete.
   void complete(call_outcome&& result);
   void complete(const call_outcome& result) { complete(call_outcome{result}); }
-  /// These two functions take the place of complete() if only one party can complete the call. The
-  /// call stays pending in between.
-  void store_outcome(call_outcome&& result) { result_.emplace(std::move(result)); }
-  void complete_with_stored_outcome() { run_callbacks(std::unique_lock{mutex_}); }
+  /// These two functions take the place of complete() if only one party can complete the call. That
+  /// party first writes the outcome, during which the call stays pending.
+  call_outcome& place_of_outcome() { return result_; }
+  void complete_with_placed_outcome() {
+    lock_.lock();
+    run_callbacks();
+  }
   /// Counts the call among the open operations of the current request, if there is one.
   /// `may_write` is false if the call cannot change anything.
-  void belong_to_current_request(bool may_write);
+  void belong_to_current_request(bool may_write) {
+    if (const auto* scope = request_scope::innermost; scope != nullptr && scope->request)
+      belong_to(scope->request, may_write);
+  }
   /// Adds a function that complete() runs, by request_link::run_callback(). Runs `callback` at once
   /// if the call is complete.
-  void add_callback(shared_function<void()> callback);
-  /// Like add_callback(), but returns false instead of running `callback` if the call is complete.
-  bool add_callback_if_pending(shared_function<void()>& callback);
+  template <class Callback>
+  void add_callback(Callback&& callback) {
+    auto next = make_continuation(std::forward<Callback>(callback));
+    if (!continue_with(next)) next->run();
+  }
+  /// Like add_callback(), but if the call is complete, returns false, and leaves `next` alone.
+  bool continue_with(std::unique_ptr<continuation>& next);
   /// Destroys the callbacks of a call that will never complete.
   void drop_callback();
   void wait();
@@ -258,40 +354,59 @@ class call_state final : public result_memory {
   bool is_complete() const { return is_complete_; }
   /// Returns the outcome, which then counts as checked, or default values while the call is
   /// pending.
-  const call_outcome& result() const;
+  const call_outcome& result() const {
+    if (!is_complete_) return pending_outcome();
+    if (failure_) failure_->is_checked = true;
+    return result_;
+  }
   /// Returns the root of the reply. Throws as call_result::reply() does.
   capnp::AnyPointer::Reader reply();
 
   std::size_t size_bytes() const override {
-    return sizeof *this + (is_complete_ ? result_->reply.size() : 0);
+    return sizeof *this + (is_complete_ ? result_.reply.size() : 0);
   }
   bool is_opened_reply() const override { return is_opened_.load(std::memory_order_relaxed); }
 
  private:
-  struct continuation {
-    shared_function<void()> callback;
-    request_link request;  ///< On whose behalf `callback` runs.
+  /// Guards only a few assignments, and usually has one thread. A std::mutex would cost more than
+  /// all that it guards.
+  class spin_lock {
+   public:
+    void lock() {
+      while (is_held_.exchange(true, std::memory_order_acquire)) std::this_thread::yield();
+    }
+    void unlock() { is_held_.store(false, std::memory_order_release); }
+
+   private:
+    std::atomic<bool> is_held_{false};
+  };
+  struct blocking {
+    std::function<void(call_state&)> waiter;
+    std::mutex mutex;
+    std::condition_variable completed;
   };
 
+  static const call_outcome& pending_outcome();
   std::string name() const;
-  void run_callbacks(std::unique_lock<std::mutex> lock);
-  void run(const continuation& next) const;
+  void belong_to(const std::shared_ptr<running_request>& request, bool may_write);
+  void run_callbacks();
+  [[gnu::cold]] void keep_failure();
+  [[gnu::always_inline]] inline void run(continuation& next) const;
 
-  std::function<void(call_state&)> waiter_;
-  std::mutex mutex_;
-  std::optional<std::condition_variable> completed_;  ///< Only with a waiter.
+  spin_lock lock_;
   std::atomic<bool> is_complete_{false};
-  continuation first_;  ///< Apart from the others, so that the usual call needs no vector.
-  std::vector<continuation> further_;
-  request_link started_by_;
   bool may_write_ = false;
   std::atomic<bool> is_opened_{false};  ///< Set with `reader_`, and read without the lock.
-  // These three are set by report_unchecked_failure().
+  /// Apart from the others, so that the usual call needs no vector.
+  std::unique_ptr<continuation> first_;
+  std::vector<std::unique_ptr<continuation>> further_;
+  std::weak_ptr<running_request> started_by_;
   failure_reporter report_;
   std::optional<const char*> receiver_class_;  ///< See call_address. None for a job.
   std::optional<capnp::StructSchema> type_;    ///< None for the read of a state.
-  std::optional<call_outcome> result_;
-  std::shared_ptr<failed_call> failure_;  ///< Set with `result_`, unless the call is done.
+  std::shared_ptr<failed_call> failure_;       ///< Set on completion, unless the call is done.
+  std::unique_ptr<blocking> blocking_;         ///< Only with a waiter.
+  call_outcome result_;
   /// Reads `result_.reply`, from the first reply() on.
   std::optional<capnp::FlatArrayMessageReader> reader_;
 };

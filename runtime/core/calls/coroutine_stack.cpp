@@ -15,16 +15,16 @@ namespace understudy::detail {
 
 /// The callback of an awaited call. If it is destroyed without having run, nothing can resume the
 /// stack any more, so it destroys the frames.
-class coroutine_stack::resumption {
+class coroutine_stack::resumption final : public continuation {
  public:
   resumption(std::weak_ptr<coroutine_stack> stack, coroutine_frame waiting)
       : stack_(std::move(stack)), waiting_(waiting) {}
   resumption(const resumption&) = delete;
-  ~resumption() {
+  ~resumption() override {
     if (const auto stack = stack_.lock()) stack->destroy_frames();
   }
 
-  void run() {
+  void run() override {
     // Forget the stack first, so that the destructor leaves the frames alone.
     const auto stack = std::exchange(stack_, {}).lock();
     // The frames are gone if the actor has ended in the meantime.
@@ -71,14 +71,13 @@ bool coroutine_stack::end_if_cancelled() {
 }
 
 bool coroutine_stack::resume_on_completion(call_state& call, coroutine_frame waiting) {
-  const auto pending = std::make_shared<resumption>(weak_from_this(), waiting);
-  shared_function<void()> callback = [pending] { pending->run(); };
+  std::unique_ptr<continuation> next = std::make_unique<resumption>(weak_from_this(), waiting);
   --busy_frames_;
-  if (call.add_callback_if_pending(callback)) return true;
+  if (call.continue_with(next)) return true;
 
   // The call is complete, so the frame goes on by itself, and must survive the callback.
   ++busy_frames_;
-  pending->cancel();
+  static_cast<resumption&>(*next).cancel();
   return false;
 }
 

@@ -162,7 +162,10 @@ struct invocation {
   /// A constructor, because the initializer of an aggregate would zero the unused storage of
   /// `state`.
   invocation(std::string_view of, std::int64_t at_ms, capnp::AnyPointer::Reader request,
-             capnp::MessageBuilder& out, const answer_input& result = {})
+             capnp::MessageBuilder& out)
+      : key(of), now_ms(at_ms), body(request), reply(out) {}
+  invocation(std::string_view of, std::int64_t at_ms, capnp::AnyPointer::Reader request,
+             capnp::MessageBuilder& out, const answer_input& result)
       : key(of), now_ms(at_ms), body(request), reply(out), answer(result) {}
 
   /// The entity's key, or the id of an effect.

@@ -38,8 +38,8 @@ bool await_call(call_state& call, std::coroutine_handle<Promise> suspended, awai
   if constexpr (std::is_base_of_v<coroutine_promise, Promise>) {
     return suspended.promise().await_call(call, suspended, site, std::move(result));
   } else {  // The application owns the frames of its own coroutine types.
-    shared_function<void()> resume = [suspended] { suspended.resume(); };
-    return call.add_callback_if_pending(resume);
+    auto resume = make_continuation([suspended] { suspended.resume(); });
+    return call.continue_with(resume);
   }
 }
 
@@ -279,14 +279,14 @@ class caller {
                   "the receiver does not list this request in `requests` or `messages`");
     constexpr bool is_query = detail::find_handler<T, typename Request::Reader>::is_const;
     return start<Request, detail::reply_of<T, Request>>(
-        {typeid(T).name(), to.key()}, std::forward<Fill>(fill), options, is_query);
+        typeid(T).name(), to.key(), std::forward<Fill>(fill), options, is_query);
   }
   /// Like the previous function, with the default options. A default argument would not do, because
   /// GCC 12 destroys it wrongly in a `co_await` expression.
   template <class Request, class T, class Fill = detail::no_fill>
   detail::handle_for<call_result<detail::reply_of<T, Request>>, Fill> call(const ref<T>& to,
                                                                            Fill&& fill = {}) {
-    return call<Request>(to, std::forward<Fill>(fill), submit_options{});
+    return call<Request>(to, std::forward<Fill>(fill), detail::no_options{});
   }
   /// Sends a `Request` to a record-level handler of a service with any number of
   /// partitions. The parameters are as for the other overload.
@@ -294,12 +294,12 @@ class caller {
             class Options = submit_options>
   detail::handle_for<call_result<Reply>, Fill, Options> call(const service_ref& to, Fill&& fill,
                                                              Options&& options) {
-    return start<Request, Reply>({nullptr, to.name}, std::forward<Fill>(fill), options);
+    return start<Request, Reply>(nullptr, to.name, std::forward<Fill>(fill), options);
   }
   /// Like the previous function, with the default options.
   template <class Request, class Reply, class Fill = detail::no_fill>
   detail::handle_for<call_result<Reply>, Fill> call(const service_ref& to, Fill&& fill = {}) {
-    return start<Request, Reply>({nullptr, to.name}, std::forward<Fill>(fill), {});
+    return start<Request, Reply>(nullptr, to.name, std::forward<Fill>(fill), detail::no_options{});
   }
 
   /// Waits again, up to the request timeout, for the reply to a call that was accepted(). Any node
@@ -317,8 +317,8 @@ class caller {
         T::kind_of_receiver == detail::receiver_kind::entity && detail::receives<T, Request>,
         "resume() needs an entity that lists this request in `requests` or `messages`");
     using reply = detail::reply_of<T, Request>;
-    auto request = make_request<Request, reply>({typeid(T).name(), to.key()}, detail::no_fill{});
-    request.options.on_behalf_of = on_behalf_of;
+    auto request = make_request<Request, reply>(typeid(T).name(), to.key(), detail::no_fill{});
+    request.options->on_behalf_of = on_behalf_of;
     request.resume = std::move(id);
     return result_for<reply>(transport().start_call(std::move(request)), /*may_write=*/true);
   }
@@ -334,10 +334,9 @@ class caller {
   detail::handle_for<call_result<typename T::state_type>, Options> read(const ref<T>& from,
                                                                         Options&& options) {
     using state = typename T::state_type;
-    detail::call_request request{.to = {typeid(T).name(), from.key()},
-                                 .reply = capnp::Schema::from<state>(),
-                                 .options = options};
-    request.options.read_only = true;
+    detail::call_request request{typeid(T).name(), from.key(), capnp::Schema::from<state>()};
+    *request.options = options;
+    request.options->read_only = true;
     return result_for<state>(transport().start_call(std::move(request)), /*may_write=*/false);
   }
   /// Like the previous function, with the default options.
@@ -357,8 +356,8 @@ class caller {
   template <class T, class F>
   watch_handle watch(const ref<T>& of, F f) {
     using state = typename T::state_type;
-    return watch_read<state>(
-        {.to = {typeid(T).name(), of.key()}, .reply = capnp::Schema::from<state>()}, std::move(f));
+    return watch_read<state>({typeid(T).name(), of.key(), capnp::Schema::from<state>()},
+                             std::move(f));
   }
 
   /// Watches a query, which is a request with a `const` handler. The handler runs now and after
@@ -385,8 +384,8 @@ class caller {
     static_assert(detail::find_handler<T, typename Request::Reader>::is_const,
                   "only a request with a const handler can be watched");
     using reply = detail::reply_of<T, Request>;
-    auto query = make_request<Request, reply>({typeid(T).name(), of.key()}, fill);
-    query.options.on_behalf_of = std::move(on_behalf_of);
+    auto query = make_request<Request, reply>(typeid(T).name(), of.key(), fill);
+    query.options->on_behalf_of = std::move(on_behalf_of);
     return watch_read<reply>(std::move(query), std::move(f));
   }
 
@@ -442,27 +441,31 @@ class caller {
     }
   }
 
-  template <class Request, class Reply, class Fill>
-  static detail::call_request make_request(detail::call_address&& to, Fill&& fill,
-                                           const submit_options& options = {}) {
-    auto body = std::make_shared<detail::call_body>();
-    detail::fill_root<Request>(*body, fill);
-    return {.to = std::move(to),
-            .type = capnp::Schema::from<Request>(),
-            .body = std::move(body),
-            .reply = capnp::Schema::from<Reply>(),
-            .options = options,
-            .type_id = capnp::typeId<Request>()};
+  template <class Request, class Reply, class Fill, class Options = detail::no_options>
+  static detail::call_request make_request(const char* receiver_class, const std::string& key,
+                                           Fill&& fill, const Options& options = {}) {
+    detail::call_request request{receiver_class, key, capnp::Schema::from<Reply>()};
+    request.type = capnp::Schema::from<Request>();
+    request.type_id = capnp::typeId<Request>();
+    request.body = detail::call_body::make();
+    if constexpr (!std::is_same_v<Options, detail::no_options>) *request.options = options;
+    detail::fill_root<Request>(*request.body, fill);
+    return request;
   }
 
-  template <class Request, class Reply, class Fill>
-  call_result<Reply> start(detail::call_address&& to, Fill fill, const submit_options& options,
-                           bool is_query = false) {
-    const bool may_write = !is_query && !options.read_only && options.reads.allows_writes();
+  template <class Request, class Reply, class Fill, class Options>
+  call_result<Reply> start(const char* receiver_class, const std::string& key, Fill fill,
+                           const Options& options, bool is_query = false) {
+    const bool may_write = !is_query && allows_writes(options);
     return result_for<Reply>(
-        transport().start_call(make_request<Request, Reply>(std::move(to), fill, options)),
+        transport().start_call(make_request<Request, Reply>(receiver_class, key, fill, options)),
         may_write);
   }
+
+  static bool allows_writes(const submit_options& options) {
+    return !options.read_only && options.reads.allows_writes();
+  }
+  static bool allows_writes(detail::no_options) { return true; }
 
   template <class Reply>
   static call_result<Reply> result_for(std::shared_ptr<detail::call_state> started,

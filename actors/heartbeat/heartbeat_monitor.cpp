@@ -571,6 +571,8 @@ void heartbeat_monitor::send_heartbeats() {
     if (const auto view = node().view(); view->generation() > 0)
       builder.setViewVersion(view->version);
     builder.setIsRestarting(node().observed->is_restarting);
+    builder.setBuild(node().key_checks->build());
+    builder.setAreKeysSettled(node().key_checks->are_settled());
     builder.setDiskRoom(node().disk_space->usage().room());
 
     // The links that do not work: the nodes that this node does not hear, and those that report
@@ -613,6 +615,8 @@ void heartbeat_monitor::record_reports(const monitored_node& target,
     speed_monitor_.on_heartbeat(target.identity, heartbeat);
 
   if (heartbeat.getIsRestarting()) node().observed->peer_away_at = now();
+  node().key_checks->on_heartbeat(target.identity.id, heartbeat.getBuild(),
+                                  heartbeat.getAreKeysSettled(), *node().view());
 
   // Record the sender's cut links. Keeping only members bounds the memory of a report.
   const auto members_of = [this](capnp::List<std::uint64_t>::Reader ids) {

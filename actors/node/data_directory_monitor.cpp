@@ -1,4 +1,4 @@
-// The actor has three tasks. Once per second, on_checked() takes a step in each.
+// The actor has four tasks. Once per second, on_checked() takes a step in each.
 //
 // 1. It ends the node if the data directory is no longer in place.
 // 2. It maintains the *directory id*, by which the cluster tells a node's current directory from an
@@ -8,6 +8,7 @@
 //    the earlier directory.
 // 3. It reports *last copies*: files that a replica has set aside, and that may hold the only copy
 //    of committed writes.
+// 4. It removes node_file::awaits_keys, once the node's key_checks are settled.
 
 #include "actors/node/data_directory_monitor.hpp"
 
@@ -15,6 +16,7 @@
 #include "actors/admin/status/cluster_health.hpp"
 #include "actors/replication/replica/condition.hpp"
 #include "runtime/node/cluster/former_member_mark.hpp"
+#include "runtime/node/cluster/node_files.hpp"
 #include "runtime/node/cluster/view_codec.hpp"
 #include "runtime/node/controller_client.hpp"
 #include "runtime/node/findings/last_copy.hpp"
@@ -165,9 +167,14 @@ class data_directory_monitor final : public node_actor {
 
   void schedule_check() {
     after(check_interval, [this] {
-      run_on_lane(
-          lane::bulk, [disk = node().ports.disk] { return disk->is_in_place(); },
-          [this](bool in_place) { on_checked(in_place); });
+      const bool removes_mark = !are_keys_settled_ && node().key_checks->are_settled();
+      are_keys_settled_ = node().key_checks->are_settled();
+      const auto check = [disk = node().ports.disk, removes_mark] {
+        // A mark that stays only repeats the check after the next start.
+        if (removes_mark) (void)disk->remove(node_file::awaits_keys);
+        return disk->is_in_place();
+      };
+      run_on_lane(lane::bulk, check, [this](bool in_place) { on_checked(in_place); });
     });
   }
 
@@ -262,6 +269,7 @@ class data_directory_monitor final : public node_actor {
 
   std::uint64_t id_ = node().identity->directory_id();  ///< The id on the disk, or 0.
   time_point next_announcement_at_{};
+  bool are_keys_settled_ = false;  ///< At the previous check.
   last_copies last_copies_;  ///< Only the directories that have had a last copy at the last check.
 };
 

@@ -456,7 +456,7 @@ caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
                              const starting_node_ptr& node) {
   auto key_checks = validate_partitioning(shared.application, *shared.config, *node);
   if (!key_checks) throw config_error{key_checks.error().text};
-  node->key_checks = std::move(*key_checks);
+  *node->key_checks = std::move(*key_checks);
 
   // Load what the actors need from the disk. The view shows whether this version may start.
   const auto complete = with_all_groups(*shared.config, shared.application, *node);
@@ -464,6 +464,7 @@ caf::actor start_node_actors(const node_plan& shared, caf::actor_system& system,
   if (!versions && versions.error().code == errc::invalid_config)
     throw config_error{versions.error().text};
   if (!versions) throw std::runtime_error{versions.error().text};
+  node->key_checks->follow(*node->view());
   node->disk_space = std::make_shared<disk_limit>(node->id, node->ports.disk,
                                                   disk_limit::log_reserve_of(complete));
   node->access.authenticate = shared.application.authenticate;

@@ -18,9 +18,9 @@ namespace {
 constexpr std::size_t checked_file_bytes_max = 1u << 20;
 
 /// Returns an id of the program that is the same on all nodes of a release.
-std::string build_id_of(const app& application, const node_context& node) {
+std::uint64_t build_of(const app& application, const node_context& node) {
   const auto planned = node.access.settings ? node.access.settings->plan().record.build : 0;
-  return fmt::format("{:08x}", (planned != 0 ? planned : key_hash(application.version)) >> 32);
+  return planned != 0 ? planned : key_hash(application.version);
 }
 
 /// Returns the key whose partition must store the record `stored_key`, or nullopt if any may.
@@ -104,10 +104,12 @@ result<key_checks> validate_partitioning(const app& application, const cluster_c
   auto& storage = *node.ports.disk;
   const auto stored = read_whole_file(storage, node_file::partitioning, checked_file_bytes_max);
   const auto before = stored ? *stored : std::string{};
-  const auto build = build_id_of(application, node);
+  key_checks remaining{node.id, build_of(application, node)};
+  const auto build = fmt::format("{:08x}", remaining.build() >> 32);
+  // After a restart, the disk may have the keys of some partitions, and still lack the others.
+  const bool has_awaited_keys = read_whole_file(storage, node_file::awaits_keys, 0).has_value();
 
   std::string checked;
-  key_checks remaining;
   for (const auto& each : application.services) {
     const auto* settings = config.find_service(each.name());
     if (settings == nullptr || settings->partitions == 1) continue;
@@ -119,20 +121,22 @@ result<key_checks> validate_partitioning(const app& application, const cluster_c
                                   : check_placement(each, config, *settings, node.ports, build);
     const bool is_accepted = accepts_loss(node, build);
     if (!check.problem.empty() && !is_accepted) return failure{errc::invalid_config, check.problem};
-    if (has_passed || (check.has_read_all && check.has_seen_keys)) {
+    const bool lacks_keys = !check.has_seen_keys || (has_function && has_awaited_keys);
+    if (has_passed || (check.has_read_all && !lacks_keys)) {
       checked += line;
     } else if (!is_accepted) {
-      auto& later = remaining[each.name()];
-      if (has_function) later.samples = std::make_shared<key_check::progress>();
-      later.problem_of = [each, build](partition_id partition, std::string_view key) {
+      const auto judge = [each, build](partition_id partition, std::string_view key) {
         return is_misplaced(each, key, partition) ? describe_misplaced(each, key, partition, build)
                                                   : std::string{};
       };
+      remaining.add(each.name(), judge, /*is_in_doubt=*/has_function && lacks_keys);
     }
   }
 
   // A node that cannot write must still start. It then repeats the check at its next start.
   if (checked != before) (void)node_file::store(storage, node_file::partitioning, checked);
+  if (!remaining.are_settled() && !has_awaited_keys)
+    (void)node_file::store(storage, node_file::awaits_keys, "");
   return remaining;
 }
 

@@ -145,7 +145,8 @@ struct node_context final : node_info {
   std::shared_ptr<memory_limit> memory;    ///< The node's memory use and limit.
   std::shared_ptr<disk_limit> disk_space;  ///< The node's disk space and reserve.
   std::shared_ptr<crash_ledger> crashes;   ///< The work that has crashed any node.
-  understudy::key_checks key_checks;
+  /// Whether the program's partition_by() fits the stored keys.
+  std::shared_ptr<understudy::key_checks> key_checks = std::make_shared<understudy::key_checks>();
   /// Records the node's requests and events for the metrics and the dashboard.
   std::shared_ptr<understudy::telemetry> telemetry;
   /// The program's entities, effects, plain actors and tracer on this node.

@@ -1,7 +1,7 @@
 // Runs one handler of the application, and turns its outcome into a reply or a rejection.
 // execute(), at the end of the file, takes these steps:
 //
-// 1. Find the handler, and refuse a request with fields that this program does not know.
+// 1. Find the handler, and refuse a request that this program might misread or misplace.
 // 2. Refuse it if it is parked, and note that it is running, in case it crashes the node.
 // 3. Run the handler on a guarded_view, which enforces the budget, the declared keys and the
 //    partition's bounds.
@@ -241,6 +241,14 @@ rejection foreign_write_rejection(const service& target, const guarded_view& gua
               foreign_key_message(target, *guard.foreign_key(), guard.partition())};
 }
 
+/// The reason lets a client try another node.
+rejection doubt_rejection(const service& target, const node_context& node) {
+  return {message::Reason::UNREACHABLE,
+          fmt::format("node {} has started without the records of {}, and must first receive its "
+                      "partitions to check its partition_by(); retry, or use another node",
+                      node.name, target.name())};
+}
+
 /// Returns the service's own request type `id`, a built-in request type, or null. Built-in requests
 /// have no name, so clients outside the cluster cannot call them.
 const service::request_type* find_request_type(const service& target, std::uint64_t id) {
@@ -380,6 +388,7 @@ execution_result execute(const service& target, message::Request::Reader request
     return {{},
             rejection{message::Reason::UNKNOWN_TYPE,
                       "service " + target.name() + " has no such request"}};
+  if (node.key_checks->is_in_doubt(target.name())) return {{}, doubt_rejection(target, node)};
 
   running_work work;
   try {
@@ -430,6 +439,7 @@ periodic_task_result execute(const service& target, const service::periodic_task
   try {
     // A partition that is being restored, or is frozen, must not change.
     if (marker_reason(records.get(restore_marker_key)) != nullptr) return {};
+    if (node.key_checks->is_in_doubt(target.name())) return {};
 
     const unparked_scope running{node, running_work::without_key(periodic.label)};
     request_budget budget{request_limits{bytes_max}};

@@ -258,6 +258,7 @@ scenario draw_scenario(choices& draw) {
   plan.shuts_disk_down = draw.on("dead_disk", 0.1);
   if (draw.on("backlog", 0.15)) plan.backlog = draw_backlog_plan(draw);
   if (draw.on("large_data", 0.1)) plan.large_data = draw_large_data_plan(draw);
+  if (draw.on("partitioning", 0.1)) plan.partitioning = draw_partitioning_plan(draw);
   plan.starts_copies = draw.on("copies", 0.25);
   for (const std::string name : {"shop", "kv"})
     if (const auto* service = config.find_service(name);
@@ -318,6 +319,7 @@ std::string to_string(const scenario& plan) {
   if (plan.shuts_disk_down) text += "finally, a file system shuts down\n";
   if (plan.backlog) text += "finally, " + to_string(*plan.backlog) + "\n";
   if (plan.large_data) text += "finally, a further cluster changes large data\n";
+  if (plan.partitioning) text += "finally, a further cluster gets an empty node of another build\n";
   if (plan.starts_copies) text += "finally, copies of directories start at other addresses\n";
   if (!plan.unmounted_service.empty()) text += "finally, a majority boots without its volumes\n";
   return text;

@@ -8,6 +8,7 @@
 #include "tests/swarm/backlog_drill.hpp"
 #include "tests/swarm/cluster_file.hpp"
 #include "tests/swarm/large_data_drill.hpp"
+#include "tests/swarm/partitioning_drill.hpp"
 
 #include "tests/swarm/work.capnp.h"
 
@@ -112,7 +113,8 @@ struct scenario {
   bool regrets_rollout = false;
   /// Set if a further cluster finally builds up a backlog of sends.
   std::optional<backlog_plan> backlog;
-  std::optional<large_data_plan> large_data;  ///< Set for a further cluster with large data.
+  std::optional<large_data_plan> large_data;      ///< Set for a further cluster with large data.
+  std::optional<partitioning_plan> partitioning;  ///< Likewise, with another partition_by().
   // The final drills of crash_drills.hpp.
   bool adds_singleton = false;
   bool repeats_poison = false;

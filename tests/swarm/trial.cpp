@@ -138,6 +138,7 @@ class trial {
     run_crash_drills(draw);
     if (plan_.backlog) require("backlog", find_spreading_backlog(*plan_.backlog));
     if (plan_.large_data) require("large data", find_wrong_large_data(*plan_.large_data));
+    if (plan_.partitioning) require("partitioning", find_hidden_cart(*plan_.partitioning));
     if (plan_.starts_copies)
       require("copies",
               find_dialed_original(cluster_, copies_.emplace(plan_), draw.stream("copies")));

@@ -15,7 +15,6 @@
 #include "actors/cluster/partitions/partition_proxy.hpp"
 #include "actors/cluster/partitions/replica_directory.hpp"
 #include "actors/replication/replica/change_feed.hpp"
-#include "actors/replication/replica/key_samples.hpp"
 #include "actors/replication/replica/partition_files.hpp"
 #include "actors/replication/replica/scheduling/progress_watch.hpp"
 #include "runtime/node/cluster/node_discovered.hpp"
@@ -178,7 +177,7 @@ class partition_manager final : public supervisor {
     // Publishing fails for a view that is not newer.
     const auto previous = node().view();
     if (!node().views->publish(next)) return;
-    update_key_samples(node());
+    node().key_checks->follow(next);
     if (node().is_simulated()) next.check_invariants();
     node().ports.log->write(severity::info, "view_changed", {{"version", next.version}});
     for (const auto& each : next.nodes)

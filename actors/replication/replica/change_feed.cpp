@@ -1,7 +1,6 @@
 #include "actors/replication/replica/change_feed.hpp"
 
 #include "actors/entity/entity_host.hpp"
-#include "actors/replication/replica/key_samples.hpp"
 #include "actors/replication/replica/snapshots/snapshot_export.hpp"
 #include "runtime/node/crashes/parking.hpp"
 #include "runtime/node/former_member.hpp"
@@ -60,10 +59,7 @@ change_feed::change_feed(node_ptr node, std::string service, partition_id partit
       hook_(std::move(hook)),
       records_(std::move(records)),
       keys_(keys),
-      has_siblings_(std::move(has_siblings)) {
-  if (const auto check = node_->key_checks.find(service_); check != node_->key_checks.end())
-    key_samples_ = check->second.samples;
-}
+      has_siblings_(std::move(has_siblings)) {}
 
 void change_feed::before_change(std::string_view key) {
   if (const auto running = export_.lock()) running->before_change(*records_, key);
@@ -145,28 +141,27 @@ void change_feed::retry_hook() try {
 }
 
 bool change_feed::check_received_keys() {
-  if (key_check_anchor_ || !node_->key_checks.contains(service_)) return true;
+  if (key_check_anchor_ || node_->key_checks->judge_of(service_) == nullptr) return true;
   const auto next = check_chunk(/*cursor=*/0);
   if (!next) return false;
   key_check_anchor_ = std::make_shared<change_feed*>(this);
-  if (key_samples_) key_samples_->passed.insert(partition_.index);
-  update_key_samples(*node_);
+  node_->key_checks->on_sample_passed(service_, partition_.index, *node_->view());
   if (*next != 0) check_keys_from(*next);
   return true;
 }
 
 bool change_feed::awaits_key_samples() const {
-  return key_samples_ && !key_samples_->is_complete;
+  return node_->key_checks->is_in_doubt(service_);
 }
 
 /// Returns the cursor of the next chunk, or nullopt if a key has failed.
 std::optional<std::uint32_t> change_feed::check_chunk(std::uint32_t cursor) {
-  const auto& check = node_->key_checks.at(service_);
+  const auto& judge = *node_->key_checks->judge_of(service_);
   std::string problem;
   scan_budget budget;
   budget.skip_values();
   const auto next = records_->scan(cursor, budget, [&](std::string_view key, std::string_view) {
-    if (problem.empty()) problem = check.problem_of(partition_, key);
+    if (problem.empty()) problem = judge(partition_, key);
   });
   if (problem.empty()) return next;
   post(node_->registry->find(data_directory_monitor_key()), key_check_failed{problem});

@@ -61,7 +61,7 @@ class change_feed {
   /// sample because the order is that of the hashes, and the others follow in the background.
   /// @returns false if the sample has failed.
   bool check_received_keys();
-  /// Returns true while another node should execute the requests. See key_samples.hpp.
+  /// Returns true while another node must execute the requests. See key_checks::is_in_doubt().
   bool awaits_key_samples() const;
 
   /// Pins the current records as the content of `snapshot`, and cancels an earlier export. The
@@ -94,7 +94,6 @@ class change_feed {
   std::shared_ptr<change_feed*> timer_anchor_;
   /// The same for check_keys_from(). Null until a sample of the keys has passed.
   std::shared_ptr<change_feed*> key_check_anchor_;
-  std::shared_ptr<key_check::progress> key_samples_;  ///< See key_check::samples.
   std::unique_ptr<committed_records> records_;
   exported_keys keys_;
   std::function<bool(std::string_view key)> has_siblings_;

@@ -24,6 +24,8 @@ inline constexpr auto pending = "cluster_id/EDITS";          ///< See edited_acc
 inline constexpr auto join_key = "cluster_id/JOINING";
 /// Has a line "SERVICE BUILD" for each service that has passed validate_partitioning().
 inline constexpr auto partitioning = "cluster_id/PARTITIONING";
+/// An empty file, which exists from a start without keys until key_checks::are_settled().
+inline constexpr auto awaits_keys = "cluster_id/AWAITS_KEYS";
 
 /// Creates the folder, and durably replaces the file `path` by `text`. Blocks.
 inline status store(disk& storage, const char* path, std::string_view text) {

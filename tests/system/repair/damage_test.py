@@ -51,6 +51,7 @@ KINDS = {
     "settled-files": "cluster_id/FILES",
     "pending-files": "cluster_id/EDITS",
     "checked-partitioning": "cluster_id/PARTITIONING",
+    "awaits-keys": "cluster_id/AWAITS_KEYS",
     "view": "cluster-view",
     "view-reserve": r"cluster-view\.new",
     "temporary": r".*\.(new|dbtmp)",

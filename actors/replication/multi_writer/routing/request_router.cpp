@@ -7,7 +7,6 @@
 // A client names the incarnation of the executor in each write.
 #include "actors/replication/multi_writer/routing/request_router.hpp"
 
-#include "actors/replication/replica/key_samples.hpp"
 #include "actors/replication/replica/requests/replies.hpp"
 
 #include <algorithm>
@@ -94,9 +93,9 @@ void request_router::update() {
   const auto& node = self_.node();
   if (!executor().is_none()) last_routed_at_ = self_.now();
 
-  // Even a degraded replica is better than one that may hide records.
-  const bool avoids_local =
-      awaits_key_samples(node, group_.service.name()) && local_.readiness == readiness::DEGRADED;
+  // Even a degraded replica is better than one that refuses all requests.
+  const bool avoids_local = node.key_checks->is_in_doubt(group_.service.name()) &&
+                            local_.readiness == readiness::DEGRADED;
 
   // Build the new notice from the tracker. The change is graceful unless the previous executor has
   // crashed; executor() still returns that one while the arguments are evaluated.

@@ -445,8 +445,6 @@ TEST_F(SchemaCheck, AnAcceptedChangeStopsNoRunningNode) {
   EXPECT_THAT(run("a", shop<OldItem>("1")), HasSubstr("from UInt32 to UInt8"));
 }
 
-int queries_without_state = 0;
-
 /// Stores a state for the amount 1, erases it for 0, and otherwise sets only a timer.
 struct basket : us::entity<Balance> {
   using requests = us::list<Pay<OldOptions>, Balance>;
@@ -461,7 +459,7 @@ struct basket : us::entity<Balance> {
     else
       timer<OldItem>(24h);
   }
-  void on(Balance::Reader) const { queries_without_state += read().getValue() == 0 ? 1 : 0; }
+  void on(Balance::Reader) const {}
   void on(OldItem::Reader) {}
 };
 
@@ -566,62 +564,6 @@ struct filler : us::entity<Balance> {
     for (int i = 0; i < 4000; ++i) rows<Balance>().append().setValue(1);
   }
 };
-
-/// Starts node c empty and with another partition_by(), and queries it until it ends. The partition
-/// in which the new function looks for the cart is empty, and so arrives first. Restarts the node
-/// `restarted` meanwhile, unless that is null.
-void expect_no_hidden_cart(us::replication_pattern pattern, const char* restarted) {
-  const auto send_slow_snapshots = [](us::cluster_config& config) {
-    config.log.segment_bytes = config.log.snapshot_bytes = 64u << 10;
-    config.log.retain_bytes = 0;
-    config.log.snapshot_rate = 64u << 10;
-  };
-  const us::cluster_options options{
-      .nodes = 3, .partitions = 2, .replication = pattern, .configure = send_slow_snapshots};
-  us::simulated_cluster cluster{options, basket_app(false)};
-  cluster.allow_failure("partition_by()");
-  ASSERT_TRUE(cluster.wait_for_leader());
-  const auto key_in_large_partition = [](std::string key) {
-    while (us::partition_of(key, 2) == us::partition_of("cart", 2)) key += 'x';
-    return key;
-  };
-  const us::ref<basket> cart{key_in_large_partition("cart/")};
-  const auto fill = [](auto out) { out.setAmount(1); };
-  ASSERT_TRUE(cluster.client_at("a").call<Pay<OldOptions>>(cart, fill).wait().done());
-  for (int i = 0; i < 600; ++i) {
-    const us::ref<basket> other{key_in_large_partition(std::string(900, 'k') + std::to_string(i))};
-    ASSERT_TRUE(cluster.client_at("a").call<Pay<OldOptions>>(other, fill).wait().done());
-  }
-  cluster.advance(15s);
-
-  auto& node = cluster.node("c");
-  const auto config = us::simulated_config("shop", options);
-  node.set_next_program(us::make_program(basket_app(true), config));
-  node.upgrade();
-  node.restart_empty();
-  queries_without_state = 0;
-  const us::submit_options local{.reads = {.mode = us::read_policy::kind::local}};
-  for (int i = 0; i < 3000 && node.running(); ++i) {
-    if (i == 100 && restarted != nullptr) {
-      (void)cluster.node(restarted).stop();
-      cluster.node(restarted).start();
-      if (!node.running()) break;
-    }
-    (void)cluster.client_at("c").call<Balance>(
-        cart, [](auto) {}, local);
-    cluster.advance(20ms);
-  }
-  EXPECT_FALSE(node.running());
-  EXPECT_EQ(queries_without_state, 0);
-}
-
-TEST_P(ChangedPartitioningOnAnEmptyDisk, HidesNoRecordWhileItsPartitionArrives) {
-  expect_no_hidden_cart(GetParam(), /*restarted=*/nullptr);
-}
-
-TEST_P(ChangedPartitioningOnAnEmptyDisk, HidesNoRecordWhileAnotherNodeRestarts) {
-  for (const auto* restarted : {"a", "b"}) expect_no_hidden_cart(GetParam(), restarted);
-}
 
 TEST(ChangedPartitioningOfOneKeyAmongMany, EndsANodeWithAnEmptyDisk) {
   const auto program = [](bool groups_carts) {

@@ -5,6 +5,7 @@
 #include "runtime/node/telemetry/telemetry.hpp"
 #include "tests/actors/application/plain/puppet.hpp"
 
+#include <cmath>
 #include <string>
 
 namespace plain::inboxes {
@@ -14,11 +15,12 @@ using namespace std::chrono_literals;
 
 /// Writes its letter into the trace for each Locate, and throws for an Add.
 struct scribe : us::actor {
-  using requests = us::list<Add, Locate>;
+  using requests = us::list<Add, Locate, Weigh>;
   scribe(std::string* shared_trace, char own_letter) : trace(shared_trace), letter(own_letter) {}
 
   void on(Add::Reader) { throw std::runtime_error{"on purpose"}; }
   void on(Locate::Reader, Location::Builder) { *trace += letter; }
+  void on(Weigh::Reader) { *trace += 'w'; }
   void stop() { *trace += '.'; }
 
   std::string* trace;
@@ -104,6 +106,17 @@ TEST_F(Inboxes, RunNothingMoreOfAnActorWhoseCallbackHasThrown) {
 TEST_F(Inboxes, RunTheLastCallsOfAStoppedActorBeforeTheReceiversStop) {
   ASSERT_TRUE(cluster.node("a").stop());
   EXPECT_EQ(trace, "xxx..");
+}
+
+TEST_F(Inboxes, RefuseNaNFromAnActorOfTheSameNode) {
+  for (const double grams : {1.0, std::nan("")})
+    run([&](puppet& it) {
+      const auto fill = [grams](Weigh::Builder out) { out.initParcels(1)[0].setGrams(grams); };
+      it.call<Weigh>(first, fill).then([this](const auto& result) {
+        if (result.rejected()) trace += '!';
+      });
+    });
+  EXPECT_EQ(trace, "w!");
 }
 
 TEST_F(Inboxes, CountEachCall) {

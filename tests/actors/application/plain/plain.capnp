@@ -7,6 +7,7 @@ struct Play { script @0 :UInt32; }  # Runs a function of the test in a puppet.
 
 struct Add { amount @0 :Int32; }
 struct Locate {}
+struct Weigh { parcels @0 :List(Parcel); struct Parcel { grams @0 :Float64; } }
 struct Location { node @0 :Text; epoch @1 :UInt64; }
 
 # See endings_test.cpp.

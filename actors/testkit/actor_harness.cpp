@@ -164,7 +164,7 @@ std::shared_ptr<call_state> actor_harness::call(std::uint64_t type,
     };
     execute_request request{type, body, complete, {.timeout = timeout}};
     if (caller) {
-      request.options->on_behalf_of = *caller;
+      request.options.on_behalf_of = *caller;
       request.flow.holder.end_user = share_id::end_user_of(caller->name, {});
     }
     if (!origin.send_id.empty()) request.send = std::make_shared<const request_origin>(origin);

@@ -59,10 +59,9 @@ class slice_queue {
     queue->ready_.push_back({std::move(actor)});
   }
 
-  /// See loop_actor::try_continue_in_slice().
-  static bool try_push(caf::strong_actor_ptr actor, std::function<void()> step) {
-    if (running != nullptr) running->ready_.push_back({std::move(actor), std::move(step)});
-    return running != nullptr;
+  /// See loop_actor::continue_in_slice().
+  static void push_step(caf::strong_actor_ptr actor, std::function<void()> step) {
+    running->ready_.push_back({std::move(actor), std::move(step)});
   }
 
   /// Returns true if a slice is running, and no actor waits for its turn in it.
@@ -147,8 +146,8 @@ void loop_actor::launch(actor_loop* unit, bool lazy, bool hide) {
   event_based_actor::launch(&sliced, lazy, hide);
 }
 
-bool loop_actor::try_continue_in_slice(std::function<void()> f) {
-  return slice_queue::try_push(ctrl(), std::move(f));
+void loop_actor::continue_in_slice(std::function<void()> f) {
+  slice_queue::push_step(ctrl(), std::move(f));
 }
 
 bool loop_actor::has_slice_to_itself() {

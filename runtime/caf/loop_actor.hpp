@@ -43,10 +43,10 @@ class loop_actor : public caf::event_based_actor {
   /// Returns true if a slice is running on this thread, and no other actor waits for its turn.
   static bool has_slice_to_itself();
 
-  /// Runs `f` after the actors that wait in the running slice, or in the next slice. That costs far
-  /// less than a message, but `f` runs even if this actor has ended. Returns false if no slice is
-  /// running on this thread, and `f` will not run.
-  [[nodiscard]] bool try_continue_in_slice(std::function<void()> f);
+  /// Runs `f` as the next turn of the running slice, or as the first of the next one. That costs
+  /// far less than a message, but `f` runs even if this actor has ended. Requires
+  /// has_slice_to_itself().
+  void continue_in_slice(std::function<void()> f);
 
  protected:
   /// Lets the actor share a short time slice with the other such actors, in which they answer each

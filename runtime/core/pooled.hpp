@@ -14,6 +14,9 @@ namespace understudy {
 
 namespace detail {
 
+/// Exists only in a program that has AddressSanitizer, even if this library lacks it.
+[[gnu::weak]] void start_address_sanitizer() __asm__("__asan_init");
+
 /// The free blocks of `Bytes` bytes that the calling thread keeps for one `Use`. A block may move
 /// between threads. A new block is zeroed, and a reused one keeps all but its first word.
 template <std::size_t Bytes, class Use>
@@ -37,7 +40,8 @@ class block_pool {
 
   /// Opens the pool until its thread ends.
   struct owner {
-    owner() { room_ = kept_bytes_max / Bytes; }
+    // Reuse would hide a use after free from AddressSanitizer.
+    owner() { room_ = &start_address_sanitizer != nullptr ? 0 : kept_bytes_max / Bytes; }
     owner(const owner&) = delete;
     ~owner() {
       while (first_ != nullptr) ::operator delete(take());
@@ -45,12 +49,8 @@ class block_pool {
     }
   };
 
-#ifdef __SANITIZE_ADDRESS__
-  static constexpr std::size_t kept_bytes_max = 0;  // Reuse would hide a use after free.
-#else
   /// More than this would have left the processor's cache, and gain nothing.
   static constexpr std::size_t kept_bytes_max = 256u << 10;
-#endif
 
   [[gnu::noinline]] static void* allocate() {
     thread_local const owner of_this_thread;

@@ -99,12 +99,15 @@ void turn_queue::run_turns() {
   on_pause_();
   if (waiting_.empty() || phase_ != phase::idle) return;
 
-  // The rest needs no place among the runner's messages, and so saves one.
+  // The rest goes behind the runner's own messages. If no actor waits, that needs no message.
   phase_ = phase::scheduled;
   const auto go_on = [this] {
     if (!runner_.will_end()) runner_.run_as_message([this] { run_turns(); });
   };
-  if (!runner_.try_continue_in_slice(go_on)) schedule();
+  if (loop_actor::has_slice_to_itself())
+    runner_.continue_in_slice(go_on);
+  else
+    schedule();
 }
 
 /// Any handler may be slow, so the time is checked after each entry.

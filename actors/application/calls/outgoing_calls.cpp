@@ -636,6 +636,7 @@ void outgoing_calls::release(call& ended) {
 
   // The caller's handles keep the record, but not what the call has held.
   ended.sent.reset();
+  ended.end_span = nullptr;
   ended.request.body.reset();
   ended.request.room.reset();
   const auto inbox = std::move(ended.request.inbox);

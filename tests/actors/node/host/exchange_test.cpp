@@ -19,15 +19,15 @@ using namespace std::chrono_literals;
 using us::test::eventually;
 
 struct exchange_log {
-  std::atomic<int> handled{0};
-  std::atomic<int> answered{0};
-  std::atomic<int> faults{0};  ///< The messages that were out of order, or had foreign bytes.
-  int throws_at = -1;          ///< The number of the answer whose callback throws.
+  std::atomic<unsigned> handled{0};
+  std::atomic<unsigned> answered{0};
+  std::atomic<unsigned> faults{0};  ///< The messages that were out of order, or had foreign bytes.
+  std::optional<unsigned> throws_at;  ///< The number of the answer whose callback throws.
 };
 
 /// Some bodies exceed their first segment.
-unsigned padding_of(int number) {
-  return static_cast<unsigned>(number % 9) * 100;
+unsigned padding_of(unsigned number) {
+  return number % 9 * 100;
 }
 
 struct mirror : us::actor {
@@ -38,7 +38,7 @@ struct mirror : us::actor {
     const bool is_zeroed =
         std::ranges::count(item.getPadding(), 0) == std::ssize(item.getPadding());
     if (item.getValue() != seen->handled++ || !is_zeroed) ++seen->faults;
-    reply.setCount(item.getValue());
+    reply.setCount(static_cast<unsigned>(item.getValue()));
     // The next message in this memory must not show these bytes.
     std::ranges::fill(reply.initText(static_cast<unsigned>(item.getPadding().size())), 'x');
   }
@@ -52,7 +52,7 @@ struct player : us::actor {
   explicit player(exchange_log* shared) : seen(shared) {}
 
   void on(Item::Reader window) {
-    for (int i = 0; i < window.getValue(); ++i) play();
+    for (unsigned i = 0; i < window.getValue(); ++i) play();
   }
   void on(Start::Reader) {}
   void play() {
@@ -62,20 +62,20 @@ struct player : us::actor {
     };
     call<Item>(us::ref<mirror>{node().name}, fill).then([this](const auto& result) {
       if (!result.done()) return;  // The node is stopping.
-      const int number = seen->answered++;
+      const unsigned number = seen->answered++;
       if (number == seen->throws_at) throw std::runtime_error{"on purpose"};
       const auto reply = result.reply();
       if (reply.getCount() != number || reply.getText().size() != padding_of(number))
         ++seen->faults;
-      if (seen->throws_at < 0) play();
+      if (!seen->throws_at) play();
     });
   }
 
   exchange_log* seen;
-  int next = 0;
+  unsigned next = 0;
 };
 
-class Exchange : public testing::TestWithParam<int> {
+class Exchange : public testing::TestWithParam<unsigned> {
  protected:
   void start() {
     const auto app = [this] {
@@ -104,20 +104,20 @@ TEST_P(Exchange, KeepsItsOrderAndLetsOtherClientsAndTheStopThrough) {
   ASSERT_TRUE(eventually([this] { return seen.answered > 2000; }));
   for (int i = 0; i < 20; ++i) EXPECT_TRUE(answers());
   node.reset();
-  EXPECT_EQ(seen.faults, 0);
+  EXPECT_EQ(seen.faults, 0U);
 }
 
 TEST_P(Exchange, RunsNoCallbackAfterOneHasThrown) {
   seen.throws_at = GetParam() / 2;
   ASSERT_NO_FATAL_FAILURE(start());
   ASSERT_TRUE(
-      eventually([this] { return seen.handled == GetParam() && seen.answered > seen.throws_at; }));
+      eventually([this] { return seen.handled == GetParam() && seen.answered > *seen.throws_at; }));
   // The next object answers only after the end of the first.
   ASSERT_TRUE(eventually([this] { return answers(); }));
-  EXPECT_EQ(seen.answered, seen.throws_at + 1);
+  EXPECT_EQ(seen.answered, *seen.throws_at + 1);
 }
 
-INSTANTIATE_TEST_SUITE_P(CallsInFlight, Exchange, testing::Values(1, 100));
+INSTANTIATE_TEST_SUITE_P(CallsInFlight, Exchange, testing::Values(1U, 100U));
 
 }  // namespace
 }  // namespace flows::exchanges

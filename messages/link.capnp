@@ -62,7 +62,7 @@ struct Heartbeat {
   addresses @9 :List(AddressReport);  # The services whose addresses the sender is not fit to hold.
   backlogs @10 :List(BacklogReport);  # Absent unless the sender knows of a full backlog on any node.
   isRestarting @11 :Bool;    # The sender is stopping, or has not caught up since its start.
-  build @12 :UInt64;         # This field and the next are the sender's key_checks. 0 in version 0.1.0.
+  build @12 :UInt64;         # For this field and the next, see runtime/node/key_checks.hpp.
   areKeysSettled @13 :Bool;
 
   struct BacklogReport {

@@ -31,6 +31,7 @@
 #include <map>
 #include <memory>
 #include <stdexcept>
+#include <utility>
 
 #include "messages/status.capnp.h"
 
@@ -167,8 +168,8 @@ class data_directory_monitor final : public node_actor {
 
   void schedule_check() {
     after(check_interval, [this] {
-      const bool removes_mark = !are_keys_settled_ && node().key_checks->are_settled();
-      are_keys_settled_ = node().key_checks->are_settled();
+      auto& keys = *node().key_checks;
+      const bool removes_mark = keys.are_settled() && std::exchange(keys.has_mark, false);
       const auto check = [disk = node().ports.disk, removes_mark] {
         // A mark that stays only repeats the check after the next start.
         if (removes_mark) (void)disk->remove(node_file::awaits_keys);
@@ -269,7 +270,6 @@ class data_directory_monitor final : public node_actor {
 
   std::uint64_t id_ = node().identity->directory_id();  ///< The id on the disk, or 0.
   time_point next_announcement_at_{};
-  bool are_keys_settled_ = false;  ///< At the previous check.
   last_copies last_copies_;  ///< Only the directories that have had a last copy at the last check.
 };
 

@@ -11,6 +11,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace understudy {
 
 namespace {
@@ -21,6 +23,14 @@ constexpr std::size_t checked_file_bytes_max = 1u << 20;
 std::uint64_t build_of(const app& application, const node_context& node) {
   const auto planned = node.access.settings ? node.access.settings->plan().record.build : 0;
   return planned != 0 ? planned : key_hash(application.version);
+}
+
+bool has_partition_by(const service& each) {
+  return detail::service_access::partition_key(each) != nullptr;
+}
+
+bool sends_messages(const service& each) {
+  return std::ranges::any_of(each.receivers(), &detail::receiver_info::uses_messages);
 }
 
 /// Returns the key whose partition must store the record `stored_key`, or nullopt if any may.
@@ -104,17 +114,20 @@ result<key_checks> validate_partitioning(const app& application, const cluster_c
   auto& storage = *node.ports.disk;
   const auto stored = read_whole_file(storage, node_file::partitioning, checked_file_bytes_max);
   const auto before = stored ? *stored : std::string{};
-  key_checks remaining{node.id, build_of(application, node)};
-  const auto build = fmt::format("{:08x}", remaining.build() >> 32);
+  const auto own_build = build_of(application, node);
+  const auto build = fmt::format("{:08x}", own_build >> 32);
+  const bool has_any_function = std::ranges::any_of(application.services, has_partition_by);
+  key_checks remaining{node.id, has_any_function ? own_build : key_checks::without_function};
   // After a restart, the disk may have the keys of some partitions, and still lack the others.
-  const bool has_awaited_keys = read_whole_file(storage, node_file::awaits_keys, 0).has_value();
+  const bool has_awaited_keys{read_whole_file(storage, node_file::awaits_keys, 0)};
 
   std::string checked;
   for (const auto& each : application.services) {
     const auto* settings = config.find_service(each.name());
+    if (sends_messages(each)) remaining.add_sender(each.name());
     if (settings == nullptr || settings->partitions == 1) continue;
     // Without the function, all builds place the keys alike.
-    const bool has_function = detail::service_access::partition_key(each) != nullptr;
+    const bool has_function = has_partition_by(each);
     const auto line = fmt::format("{} {}\n", each.name(), has_function ? build : "any");
     const bool has_passed = ("\n" + before).find("\n" + line) != std::string::npos;
     const auto check = has_passed ? placement_check{}
@@ -122,21 +135,26 @@ result<key_checks> validate_partitioning(const app& application, const cluster_c
     const bool is_accepted = accepts_loss(node, build);
     if (!check.problem.empty() && !is_accepted) return failure{errc::invalid_config, check.problem};
     const bool lacks_keys = !check.has_seen_keys || (has_function && has_awaited_keys);
-    if (has_passed || (check.has_read_all && !lacks_keys)) {
-      checked += line;
-    } else if (!is_accepted) {
-      const auto judge = [each, build](partition_id partition, std::string_view key) {
-        return is_misplaced(each, key, partition) ? describe_misplaced(each, key, partition, build)
-                                                  : std::string{};
-      };
-      remaining.add(each.name(), judge, /*is_in_doubt=*/has_function && lacks_keys);
-    }
+    const bool has_passed_now = check.has_read_all && !lacks_keys;
+    if (has_passed || has_passed_now) checked += line;
+    // Even a disk with keys may be old, and lack those that the function would hide.
+    if (has_passed || is_accepted || (has_passed_now && !has_function)) continue;
+
+    const auto judge = [each, build](partition_id partition, std::string_view key) {
+      return is_misplaced(each, key, partition) ? describe_misplaced(each, key, partition, build)
+                                                : std::string{};
+    };
+    using enum key_checks::suspicion;
+    const auto without_keys = has_function ? always : if_other_build_has_function;
+    remaining.add(each.name(), judge, lacks_keys ? without_keys : never);
+    if (lacks_keys && has_function) remaining.has_mark = true;
   }
 
   // A node that cannot write must still start. It then repeats the check at its next start.
   if (checked != before) (void)node_file::store(storage, node_file::partitioning, checked);
-  if (!remaining.are_settled() && !has_awaited_keys)
+  if (remaining.has_mark && !has_awaited_keys)
     (void)node_file::store(storage, node_file::awaits_keys, "");
+  if (has_awaited_keys) remaining.has_mark = true;
   return remaining;
 }
 

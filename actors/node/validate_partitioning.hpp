@@ -15,7 +15,7 @@ namespace understudy {
 /// Fails if a replica stores a record or an entity that `application` would look for in another
 /// partition. Leaves files that cannot be read to their replica, and tries them again at the next
 /// start. Blocks. Requires that validate_data_directory() has succeeded, and that no actor runs.
-/// @returns the checks for the services whose keys the disk has not shown.
+/// @returns the checks for the keys that the node has yet to receive.
 result<key_checks> validate_partitioning(const app& application, const cluster_config& config,
                                          const node_context& node);
 

@@ -5,9 +5,10 @@
 
 namespace understudy {
 
-void key_checks::add(const std::string& service, key_judge judge, bool is_in_doubt) {
+void key_checks::add(const std::string& service, key_judge judge, suspicion when) {
   judges_[service] = std::move(judge);
-  if (is_in_doubt) doubts_[service] = {};
+  const auto first = when == suspicion::always ? key_standing::in_doubt : key_standing::trusted;
+  unsettled_[service] = {.when = when, .standing = first};
 }
 
 const key_checks::key_judge* key_checks::judge_of(const std::string& service) const {
@@ -15,14 +16,17 @@ const key_checks::key_judge* key_checks::judge_of(const std::string& service) co
   return found != judges_.end() ? &found->second : nullptr;
 }
 
-bool key_checks::is_in_doubt(const std::string& service) const {
-  const auto found = doubts_.find(service);
-  return found != doubts_.end() && found->second.is_open;
+key_standing key_checks::standing_of(const std::string& service) const {
+  auto strictest = key_standing::trusted;
+  for (const auto& [name, each] : unsettled_)
+    if (name == service || senders_.contains(service))
+      strictest = std::max(strictest, each.standing);
+  return strictest;
 }
 
 void key_checks::on_sample_passed(const std::string& service, std::uint32_t partition,
                                   const cluster_view& view) {
-  if (const auto found = doubts_.find(service); found != doubts_.end())
+  if (const auto found = unsettled_.find(service); found != unsettled_.end())
     found->second.passed.insert(partition);
   follow(view);
 }
@@ -30,42 +34,57 @@ void key_checks::on_sample_passed(const std::string& service, std::uint32_t part
 void key_checks::on_heartbeat(node_id from, std::uint64_t build, bool is_settled,
                               const cluster_view& view) {
   if (are_settled()) return;
-  if (build == build_ && is_settled) return doubts_.clear();
-  const bool was_same = with_this_build_.contains(from);
-  if (build == build_)
-    with_this_build_.insert(from);
-  else
-    with_this_build_.erase(from);
-  if (was_same != (build == build_)) follow(view);
+  if (build == build_ && is_settled) return unsettled_.clear();
+  const auto [known, is_new] = builds_.try_emplace(from, build);
+  if (is_new || std::exchange(known->second, build) != build) follow(view);
 }
 
 void key_checks::follow(const cluster_view& view) {
-  const bool is_only_build = std::ranges::all_of(view.nodes, [this](const peer& each) {
-    return each.id == own_ || with_this_build_.contains(each.id);
-  });
+  bool is_only_build = true;
+  bool has_other_function = false;
+  for (const auto& each : view.nodes) {
+    const auto known = builds_.find(each.id);
+    const bool is_heard = known != builds_.end();
+    if (each.id == own_ || (is_heard && known->second == build_)) continue;
+    is_only_build = false;
+    if (is_heard && known->second != without_function) has_other_function = true;
+  }
   // A provisional view may lack nodes.
-  if (is_only_build && !view.is_provisional) return doubts_.clear();
+  if (is_only_build && !view.is_provisional) return unsettled_.clear();
 
   // A witness passes without any keys, and so must not tell the others that it has no doubts.
   const auto* self = view.find(own_);
   const bool is_witness = self != nullptr && self->is_witness;
-  for (auto next = doubts_.begin(); next != doubts_.end();) {
+  for (auto next = unsettled_.begin(); next != unsettled_.end();) {
     const auto current = next++;
     auto& [service, own] = *current;
     const auto placed = view.placements.find(service);
     if (placed == view.placements.end()) continue;
     const auto& partitions = placed->second.partitions;
-    bool has_passed_all = true;
-    for (std::uint32_t i = 0; i < partitions.size(); ++i)
-      if (partitions[i].involves(own_) && !own.passed.contains(i)) has_passed_all = false;
-    own.is_open = !has_passed_all && !is_only_build;
+    const auto by_samples = standing_by_samples(own, partitions);
+    const bool is_suspect =
+        own.when == suspicion::always || (own.when != suspicion::never && has_other_function);
+    own.standing = is_suspect && !is_only_build ? by_samples : key_standing::trusted;
 
     // A joining node gets its partitions a few at a time. Once it has them, no later move renews
     // the doubt.
     const bool has_its_partitions =
         !own.passed.empty() && std::ranges::none_of(partitions, &assignment::is_moving);
-    if (has_passed_all && has_its_partitions && !is_witness) doubts_.erase(current);
+    if (by_samples == key_standing::trusted && has_its_partitions && !is_witness)
+      unsettled_.erase(current);
   }
+}
+
+key_standing key_checks::standing_by_samples(const progress& own,
+                                             const std::vector<assignment>& all) const {
+  auto standing = key_standing::trusted;
+  for (std::uint32_t i = 0; i < all.size(); ++i) {
+    if (own.passed.contains(i) || !all[i].involves(own_)) continue;
+    if (all[i].has_replica(own_)) return key_standing::in_doubt;
+    // The partitions that have arrived may have no other replica, and must not wait for the move.
+    standing = key_standing::last_resort;
+  }
+  return standing;
 }
 
 }  // namespace understudy

@@ -241,12 +241,17 @@ rejection foreign_write_rejection(const service& target, const guarded_view& gua
               foreign_key_message(target, *guard.foreign_key(), guard.partition())};
 }
 
+bool is_in_doubt(const service& target, const node_context& node) {
+  return !node.key_checks->are_settled() &&
+         node.key_checks->standing_of(target.name()) == key_standing::in_doubt;
+}
+
 /// The reason lets a client try another node.
-rejection doubt_rejection(const service& target, const node_context& node) {
+rejection doubt_rejection(const node_context& node) {
   return {message::Reason::UNREACHABLE,
-          fmt::format("node {} has started without the records of {}, and must first receive its "
-                      "partitions to check its partition_by(); retry, or use another node",
-                      node.name, target.name())};
+          "node " + node.name +
+              " has started with an empty disk, and must receive its partitions "
+              "to check its partition_by(); retry, or use another node"};
 }
 
 /// Returns the service's own request type `id`, a built-in request type, or null. Built-in requests
@@ -388,7 +393,7 @@ execution_result execute(const service& target, message::Request::Reader request
     return {{},
             rejection{message::Reason::UNKNOWN_TYPE,
                       "service " + target.name() + " has no such request"}};
-  if (node.key_checks->is_in_doubt(target.name())) return {{}, doubt_rejection(target, node)};
+  if (is_in_doubt(target, node)) return {{}, doubt_rejection(node)};
 
   running_work work;
   try {
@@ -439,7 +444,7 @@ periodic_task_result execute(const service& target, const service::periodic_task
   try {
     // A partition that is being restored, or is frozen, must not change.
     if (marker_reason(records.get(restore_marker_key)) != nullptr) return {};
-    if (node.key_checks->is_in_doubt(target.name())) return {};
+    if (is_in_doubt(target, node)) return {};
 
     const unparked_scope running{node, running_work::without_key(periodic.label)};
     request_budget budget{request_limits{bytes_max}};

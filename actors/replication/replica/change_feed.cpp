@@ -151,7 +151,7 @@ bool change_feed::check_received_keys() {
 }
 
 bool change_feed::awaits_key_samples() const {
-  return node_->key_checks->is_in_doubt(service_);
+  return node_->key_checks->standing_of(service_) != key_standing::trusted;
 }
 
 /// Returns the cursor of the next chunk, or nullopt if a key has failed.

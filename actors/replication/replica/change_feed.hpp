@@ -61,7 +61,7 @@ class change_feed {
   /// sample because the order is that of the hashes, and the others follow in the background.
   /// @returns false if the sample has failed.
   bool check_received_keys();
-  /// Returns true while another node must execute the requests. See key_checks::is_in_doubt().
+  /// Returns true while another node should execute the requests. See key_standing.
   bool awaits_key_samples() const;
 
   /// Pins the current records as the content of `snapshot`, and cancels an earlier export. The

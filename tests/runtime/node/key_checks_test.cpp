@@ -17,8 +17,10 @@ struct KeyChecks : testing::Test {
       everywhere.replicas.push_back(each);
     }
     view.placements["shop"].partitions = {everywhere, everywhere};
-    checks.add(
-        "shop", [](auto, auto) { return std::string{}; }, /*is_in_doubt=*/true);
+    start(key_checks::suspicion::always);
+  }
+  void start(key_checks::suspicion when) {
+    checks.add("shop", /*judge=*/{}, when);
     checks.follow(view);
   }
 
@@ -31,15 +33,15 @@ struct KeyChecks : testing::Test {
 
 TEST_F(KeyChecks, DoubtUntilAllOwnPartitionsHavePassed) {
   checks.on_sample_passed("shop", 0, view);
-  EXPECT_TRUE(checks.is_in_doubt("shop"));
+  EXPECT_EQ(checks.standing_of("shop"), key_standing::in_doubt);
   checks.on_sample_passed("shop", 1, view);
-  EXPECT_FALSE(checks.is_in_doubt("shop"));
+  EXPECT_EQ(checks.standing_of("shop"), key_standing::trusted);
   EXPECT_TRUE(checks.are_settled());
 }
 
 TEST_F(KeyChecks, NeedNoSampleIfAllNodesRunThisBuild) {
   checks.on_heartbeat(a, own_build, /*is_settled=*/false, view);
-  EXPECT_TRUE(checks.is_in_doubt("shop"));
+  EXPECT_EQ(checks.standing_of("shop"), key_standing::in_doubt);
   checks.on_heartbeat(b, own_build, /*is_settled=*/false, view);
   EXPECT_TRUE(checks.are_settled());
 }
@@ -47,7 +49,7 @@ TEST_F(KeyChecks, NeedNoSampleIfAllNodesRunThisBuild) {
 TEST_F(KeyChecks, TrustOnlyASettledNodeOfThisBuild) {
   checks.on_heartbeat(a, other_build, /*is_settled=*/true, view);
   checks.on_heartbeat(b, own_build, /*is_settled=*/false, view);
-  EXPECT_TRUE(checks.is_in_doubt("shop"));
+  EXPECT_EQ(checks.standing_of("shop"), key_standing::in_doubt);
   checks.on_heartbeat(b, own_build, /*is_settled=*/true, view);
   EXPECT_TRUE(checks.are_settled());
 }
@@ -57,9 +59,37 @@ TEST_F(KeyChecks, DoubtAgainIfAProvisionalViewHasLackedNodes) {
   alone.is_provisional = true;
   alone.nodes = {view.nodes.back()};
   checks.follow(alone);
-  EXPECT_FALSE(checks.is_in_doubt("shop"));
+  EXPECT_EQ(checks.standing_of("shop"), key_standing::trusted);
   checks.follow(view);
-  EXPECT_TRUE(checks.is_in_doubt("shop"));
+  EXPECT_EQ(checks.standing_of("shop"), key_standing::in_doubt);
+}
+
+TEST_F(KeyChecks, ServeAsTheLastResortWhileAMoveBringsAFurtherPartition) {
+  auto& moving = view.placements["shop"].partitions.back();
+  moving.replicas = {a};
+  moving.joining = {c};
+  checks.on_sample_passed("shop", 0, view);
+  EXPECT_EQ(checks.standing_of("shop"), key_standing::last_resort);
+}
+
+TEST_F(KeyChecks, DoubtAServiceThatSendsMessagesToo) {
+  checks.add_sender("mail");
+  EXPECT_EQ(checks.standing_of("mail"), key_standing::in_doubt);
+  EXPECT_EQ(checks.standing_of("other"), key_standing::trusted);
+}
+
+TEST_F(KeyChecks, DoubtTheRemovalOfAFunction) {
+  start(key_checks::suspicion::if_other_build_has_function);
+  checks.on_heartbeat(a, key_checks::without_function, /*is_settled=*/true, view);
+  EXPECT_EQ(checks.standing_of("shop"), key_standing::trusted);
+  checks.on_heartbeat(b, other_build, /*is_settled=*/true, view);
+  EXPECT_EQ(checks.standing_of("shop"), key_standing::in_doubt);
+}
+
+TEST_F(KeyChecks, VouchForAnOldDiskOnlyOnceItHasCaughtUp) {
+  start(key_checks::suspicion::never);
+  EXPECT_EQ(checks.standing_of("shop"), key_standing::trusted);
+  EXPECT_FALSE(checks.are_settled());
 }
 
 TEST_F(KeyChecks, NeverSettleByTheSamplesOfAWitness) {

@@ -36,7 +36,7 @@ time_point last_sign_of_life(follower_actor* self) {
 }
 
 /// Returns the extra election delay that lets a live node with a higher priority campaign first, or
-/// any node if this one would refuse all requests (key_checks.hpp).
+/// any node if this one may still hide records.
 duration priority_delay(follower_actor* self) {
   const auto& store = self->store();
   if (store.catch_up.is_caught_up() && store.feed->awaits_key_samples())

@@ -93,9 +93,10 @@ void request_router::update() {
   const auto& node = self_.node();
   if (!executor().is_none()) last_routed_at_ = self_.now();
 
-  // Even a degraded replica is better than one that refuses all requests.
-  const bool avoids_local = node.key_checks->is_in_doubt(group_.service.name()) &&
-                            local_.readiness == readiness::DEGRADED;
+  // Even a degraded replica is better than one that may hide records.
+  const bool is_trusted =
+      node.key_checks->standing_of(group_.service.name()) == key_standing::trusted;
+  const bool avoids_local = !is_trusted && local_.readiness == readiness::DEGRADED;
 
   // Build the new notice from the tracker. The change is graceful unless the previous executor has
   // crashed; executor() still returns that one while the arguments are evaluated.

@@ -37,7 +37,8 @@ struct actor_call {
   std::uint64_t port = 0;
   std::shared_ptr<void> room = {};  ///< What the call occupies at `port`, until its outcome.
   std::uint64_t instance = 0;
-  bool is_from_own_code = false;  ///< True if an actor of this node has written the body.
+  /// True if an actor of this node has written the body by the setters of its type.
+  bool is_filled_here = false;
 };
 
 }  // namespace understudy

@@ -44,7 +44,7 @@ actor_request::actor_request(node_actor& proxy, const attempt_id& attempt, time_
       origin_(call.origin),
       instance_(call.instance),
       body_{body, call.body},
-      is_from_own_code_(call.is_from_own_code),
+      is_filled_here_(call.is_filled_here),
       arrived_at_(now) {}
 
 actor_request::actor_request(node_actor& proxy, const attempt_id& attempt, time_point now,

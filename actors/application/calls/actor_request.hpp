@@ -78,8 +78,8 @@ class actor_request final : public detail::running_request, public inbox_entry {
   bool is_from_program() const {
     return holder_.number() == 0 && (!origin_ || origin_->caller.is_anonymous());
   }
-  /// See actor_call::is_from_own_code.
-  bool is_from_own_code() const { return is_from_own_code_; }
+  /// See actor_call::is_filled_here.
+  bool is_filled_here() const { return is_filled_here_; }
   sender_id sender() const { return sender_; }
   const detail::shared_origin& origin() const { return origin_; }
   /// Returns true if the request is an attempt of an entity's send.
@@ -164,7 +164,7 @@ class actor_request final : public detail::running_request, public inbox_entry {
   answer_source source_ = answer_source::host;  ///< Who would answer now.
   std::atomic<bool> has_failed_calls_{false};   ///< Spares the usual request the lock.
   bool has_refused_job_ = false;
-  bool is_from_own_code_ = false;
+  bool is_filled_here_ = false;
   time_point arrived_at_;
   std::mutex failed_calls_mutex_;
   std::vector<std::shared_ptr<detail::failed_call>> failed_calls_;

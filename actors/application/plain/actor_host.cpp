@@ -81,7 +81,7 @@ actor_host::actor_host(caf::actor_config& config, node_ptr context, receiver_inf
   if (is_connection || receiver_.is_singleton) inbox_->separate_entries();
   for (auto& each : receiver_.handlers) {
     each.label = intern_handler_label(each.name() + " to " + receiver_.name);
-    each.checks_numbers = each.is_public && has_finite_numbers(each.request);
+    each.accepts_all_values = accepts_all_values(each.request);
   }
 
   // Connect the object, whose constructor has run without a host.
@@ -432,8 +432,7 @@ std::optional<coroutine<>> actor_host::invoke(const actor_request& request,
   run.actor = object_.get();
   if (handler.has_responder)
     run.complete = make_deferred_reply(actor_request::current(), actor_reply_bytes_max(node()));
-  // The program knows all fields that it has written itself.
-  if (!request.is_from_own_code() || handler.checks_numbers)
+  if (!request.is_filled_here() || !handler.accepts_all_values)
     check_request(handler.request, body.first, handler.is_public);
   if (handler.allow && !request.is_from_program())
     require_access(handler, run, request.origin() ? request.origin()->caller : principal{});

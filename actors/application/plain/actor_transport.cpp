@@ -465,7 +465,7 @@ void actor_transport::route_to_actor(detail::call_request& request, known_receiv
   asked.port = port_ ? port_->id : 0;
   asked.room = room;
   asked.instance = request.instance;
-  asked.is_from_own_code = detail::running_actor != nullptr;
+  asked.is_filled_here = !request.is_copy && detail::running_actor != nullptr;
   if (to.has_proxy(host_.node()))
     to.calls->start(*to.in_proxy, std::move(call), at, request.options);
   else

@@ -265,6 +265,7 @@ struct call_request {
   std::uint64_t instance = 0;  ///< See execute_request::instance.
   /// True if the call is made for a visitor, whom `options.on_behalf_of` does not name.
   bool is_for_visitor = false;
+  bool is_copy = false;  ///< True if `body` is the copy of a Reader, and may have unknown fields.
 };
 
 /// Throws `rejected` unless `id` has the form of an open request's id.

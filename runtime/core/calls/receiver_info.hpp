@@ -42,7 +42,7 @@ struct handler_info {
   const char* label = "";
   bool has_responder = false;  ///< True if the handler may reply later.
   bool is_coroutine = false;
-  bool checks_numbers = false;  ///< For a plain actor: true if a request with NaN is refused.
+  bool accepts_all_values = false;  ///< For a plain actor. See unknown_fields.hpp.
   /// Runs the entity's handler for the cancellation of such a request, or is null.
   std::function<void(invocation&)> on_cancelled = {};
   /// Runs the class's allow() for such a request. Null if the class does not declare allow().

@@ -288,18 +288,9 @@ std::optional<request_fault> find_fault_of_request(capnp::StructSchema schema,
   return checker.take_finding();
 }
 
-bool has_finite_numbers(capnp::StructSchema schema) {
-  const auto root = compile_schema(schema);
-  // A struct may contain itself.
-  std::vector<const compiled_struct*> reached{root.get()};
-  for (std::size_t i = 0; i < reached.size(); ++i) {
-    for (const auto& each : reached[i]->fields) {
-      if (each.must_be_finite) return true;
-      const bool is_new = each.target != nullptr && std::ranges::count(reached, each.target) == 0;
-      if (is_new) reached.push_back(each.target);
-    }
-  }
-  return false;
+bool accepts_all_values(capnp::StructSchema schema) {
+  const auto layout = compile_schema(schema);
+  return !layout->has_union() && layout->restricted_fields.empty();
 }
 
 std::string non_finite_text(const std::string& field) {

@@ -39,8 +39,9 @@ struct request_fault {
 std::optional<request_fault> find_fault_of_request(capnp::StructSchema schema,
                                                    capnp::AnyStruct::Reader body);
 
-/// Returns true if a value of `schema` can have a field that must hold a finite number.
-bool has_finite_numbers(capnp::StructSchema schema);
+/// Returns true if find_fault_of_request() passes whatever the setters of `schema` have written.
+/// That holds for a struct of integers, texts and the like.
+bool accepts_all_values(capnp::StructSchema schema);
 
 /// Returns the sentence for the client whose request has NaN or an infinity in `field`.
 std::string non_finite_text(const std::string& field);

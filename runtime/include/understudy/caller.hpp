@@ -449,6 +449,7 @@ class caller {
     request.type_id = capnp::typeId<Request>();
     request.body = detail::call_body::make();
     if constexpr (!std::is_same_v<Options, detail::no_options>) *request.options = options;
+    request.is_copy = std::is_convertible_v<Fill, typename Request::Reader>;
     detail::fill_root<Request>(*request.body, fill);
     return request;
   }

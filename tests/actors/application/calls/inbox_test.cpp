@@ -15,12 +15,13 @@ using namespace std::chrono_literals;
 
 /// Writes its letter into the trace for each Locate, and throws for an Add.
 struct scribe : us::actor {
-  using requests = us::list<Add, Locate, Weigh>;
+  using requests = us::list<Add, Locate, Weigh, End>;
   scribe(std::string* shared_trace, char own_letter) : trace(shared_trace), letter(own_letter) {}
 
   void on(Add::Reader) { throw std::runtime_error{"on purpose"}; }
   void on(Locate::Reader, Location::Builder) { *trace += letter; }
   void on(Weigh::Reader) { *trace += 'w'; }
+  void on(End::Reader) { *trace += 'e'; }
   void stop() { *trace += '.'; }
 
   std::string* trace;
@@ -117,6 +118,18 @@ TEST_F(Inboxes, RefuseNaNFromAnActorOfTheSameNode) {
       });
     });
   EXPECT_EQ(trace, "w!");
+}
+
+TEST_F(Inboxes, RefuseAnUnknownEnumerantFromAnActorOfTheSameNode) {
+  for (const auto how : {Ending::REPLY, static_cast<Ending>(1000)})
+    run([&](puppet& it) {
+      it.call<End>(first, [how](End::Builder out) {
+          out.setHow(how);
+        }).then([this](const auto& result) {
+        if (result.rejected()) trace += '!';
+      });
+    });
+  EXPECT_EQ(trace, "e!");
 }
 
 TEST_F(Inboxes, CountEachCall) {

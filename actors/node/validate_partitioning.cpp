@@ -102,6 +102,21 @@ placement_check check_placement(const service& owner, const cluster_config& conf
   return check;
 }
 
+/// Returns the content of node_file::partitioning, unless `build` has passed, and another build has
+/// run since. Version 0.1.0 leaves the file alone, and may have stored any keys.
+std::string load_passed_services(const node_context& node, const std::string& build) {
+  auto& storage = *node.ports.disk;
+  auto stored = read_whole_file(storage, node_file::partitioning, checked_file_bytes_max);
+  if (!stored) return {};
+  const auto& settings = node.access.settings;
+  const bool has_run_last =
+      !settings || settings->plan().previous.build == settings->plan().record.build;
+  if (has_run_last || stored->find(" " + build + "\n") == std::string::npos) return *stored;
+  // If this start fails, the next one follows the same build, and must not trust the file either.
+  (void)node_file::store(storage, node_file::partitioning, "");
+  return {};
+}
+
 bool accepts_loss(const node_context& node, const std::string& id) {
   const auto listed = "," + node.accepted_schema_change + ",";
   return listed.find("," + id + ",") != std::string::npos;
@@ -112,10 +127,9 @@ bool accepts_loss(const node_context& node, const std::string& id) {
 result<key_checks> validate_partitioning(const app& application, const cluster_config& config,
                                          const node_context& node) {
   auto& storage = *node.ports.disk;
-  const auto stored = read_whole_file(storage, node_file::partitioning, checked_file_bytes_max);
-  const auto before = stored ? *stored : std::string{};
   const auto own_build = build_of(application, node);
   const auto build = fmt::format("{:08x}", own_build >> 32);
+  const auto before = load_passed_services(node, build);
   const bool has_any_function = std::ranges::any_of(application.services, has_partition_by);
   key_checks remaining{node.id, has_any_function ? own_build : key_checks::without_function};
   // After a restart, the disk may have the keys of some partitions, and still lack the others.

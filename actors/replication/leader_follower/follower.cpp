@@ -397,7 +397,7 @@ void serve_or_forward(follower_actor* self, const frame& f, const sender& from) 
   if (try_proxy(*self, f, from)) return;
   // A witness stores no records, and thus cannot serve a read.
   const bool has_records = !self->store().recovery.witness;
-  // If no leader emerges, the replica will serve such a read as a candidate.
+  // If no leader emerges, the replica will answer such a read as a candidate.
   const bool may_serve = has_records && !self->store().feed->awaits_key_samples();
   if (!may_serve || !follower_reads::try_enqueue(self, self->state.reads, f, from))
     forward_to_leader(self, f, from);

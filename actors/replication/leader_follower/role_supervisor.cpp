@@ -109,11 +109,6 @@ void role_supervisor::on_role_exited(role_ended ended) {
   if ((*ended.store)->is_superseded) return reopen(std::move(ended));
 
   if (must_freeze(*group_, **ended.store)) ended.next = role::frozen;
-
-  // A leader with another partition_by() would answer that stored records are missing.
-  auto& feed = (*ended.store)->feed;
-  if (ended.next == role::leader && feed && !feed->check_received_keys())
-    return fail("partition_by() would hide stored records");
   start_role(std::move(ended));
 }
 

@@ -19,6 +19,7 @@
 #include "runtime/core/ensure.hpp"
 
 #include <algorithm>
+#include <stdexcept>
 #include <utility>
 
 namespace understudy::raft {
@@ -278,9 +279,15 @@ void commit_pipeline::advance_commit() {
   // Apply even without a new commit index, because the storage engine may have refused earlier
   // entries. An applied entry leaves the uncommitted state.
   const auto index = replicator::committable_index(self_);
+  bool has_begun_epoch = false;
   self_->store().commit_up_to(index.value_or(log_index{}), [&](const log_entry& entry) {
     s.uncommitted->on_applied(entry.index);
+    if (entry.index == s.epoch_start_index) has_begun_epoch = true;
   });
+  // Only now do the records show all earlier entries. No reply of this epoch has left yet, which
+  // could say that a stored record is missing.
+  if (has_begun_epoch && !self_->store().feed->check_received_keys())
+    throw std::runtime_error{"partition_by() would hide stored records"};
   if (index && !backlog_.empty()) shrink_backlog(*index);
 
   // Let the work proceed that waits for a commit.

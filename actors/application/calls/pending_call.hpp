@@ -5,8 +5,7 @@
 #include "actors/application/calls/actor_call.hpp"
 #include "actors/application/calls/actor_locator.hpp"
 #include "actors/application/calls/inbox.hpp"
-#include "actors/failover/active_active/balancer/retry_rules.hpp"
-#include "actors/failover/active_active/balancer/targets.hpp"
+#include "actors/application/calls/instance_pool.hpp"
 #include "runtime/core/calls/outcome.hpp"
 
 #include <functional>

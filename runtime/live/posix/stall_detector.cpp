@@ -105,22 +105,24 @@ void stall_detector::check_process_pause(const node_context& node, time_point no
 }
 
 stall_detector::handler_sample stall_detector::sample_handler(time_point now) {
+  // This is the reader of the seqlock. It repeats until no write has overlapped its reads. The
+  // event loop waits for at most one attempt.
   handler_sample sample{.first_seen = now, .last_seen = now};
-  is_reading_work_ = true;
-  // This is the reader of the seqlock. It repeats until no write has overlapped its reads.
-  const running_work* work = nullptr;
-  do {
+  for (bool is_consistent = false; !is_consistent;) {
+    is_reading_work_ = true;
     sample.sequence = sequence_.load(std::memory_order_acquire);
-    work = work_.load();
+    const auto* work = work_.load();
     sample.invocation = invocation_.load(std::memory_order_acquire);
-  } while (sample.sequence % 2 != 0 ||
-           sequence_.load(std::memory_order_relaxed) != sample.sequence);
-
-  if (work != nullptr) sample.work = {work->handler, work->subject, work->is_subroutine};
-  // Few handlers are seen a second time, and only those are worth a hash.
-  if (work != nullptr && work->content != nullptr && sample.invocation == sample_.invocation)
-    sample.content_hash = work->content->hash();
-  is_reading_work_ = false;
+    is_consistent =
+        sample.sequence % 2 == 0 && sequence_.load(std::memory_order_relaxed) == sample.sequence;
+    if (is_consistent && work != nullptr) {
+      sample.work = {work->handler, work->subject, work->is_subroutine};
+      // Few handlers are seen a second time, and only those are worth a hash.
+      if (work->content != nullptr && sample.invocation == sample_.invocation)
+        sample.content_hash = work->content->hash();
+    }
+    is_reading_work_ = false;
+  }
 
   if (sample.work.handler != nullptr) sample.cpu_time = cpu_time_of(loop_thread_.load());
   return sample;

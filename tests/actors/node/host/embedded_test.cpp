@@ -163,8 +163,11 @@ TEST_F(EmbeddedNode, LetsTheProgramExitWhileItWorks) {
                        [](auto item) { item.initPadding(2000); }, {.idempotency_key = key});
     if (place == "main") std::exit(0);
     if (place == "callback") node->read(visits).then([](const auto&) { std::exit(0); });
+    // On a slow machine, the load gets a call rejected.
+    const auto ask_for_log = [](Ask::Builder ask) { ask.setText("log"); };
     if (place == "on_log")
-      node->call<Ask>(us::ref<desk>{"k"}, [](auto ask) { ask.setText("log"); });
+      while (node->call<Ask>(us::ref<desk>{"k"}, ask_for_log).wait().rejected()) {
+      }
     for (;;) ::pause();
   };
   std::optional<us::embedded_node> local_node;

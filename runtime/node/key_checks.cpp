@@ -80,7 +80,9 @@ key_standing key_checks::standing_by_samples(const progress& own,
   auto standing = key_standing::trusted;
   for (std::uint32_t i = 0; i < all.size(); ++i) {
     if (own.passed.contains(i) || !all[i].involves(own_)) continue;
-    if (all[i].has_replica(own_)) return key_standing::in_doubt;
+    // A Raft group lists a joining node as a replica from the start of the move.
+    const bool is_joining = std::ranges::count(all[i].joining, own_) > 0;
+    if (all[i].has_replica(own_) && !is_joining) return key_standing::in_doubt;
     // The partitions that have arrived may have no other replica, and must not wait for the move.
     standing = key_standing::last_resort;
   }

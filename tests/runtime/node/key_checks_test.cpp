@@ -66,7 +66,8 @@ TEST_F(KeyChecks, DoubtAgainIfAProvisionalViewHasLackedNodes) {
 
 TEST_F(KeyChecks, ServeAsTheLastResortWhileAMoveBringsAFurtherPartition) {
   auto& moving = view.placements["shop"].partitions.back();
-  moving.replicas = {a};
+  moving.replicas = {c};
+  moving.retiring = {a};
   moving.joining = {c};
   checks.on_sample_passed("shop", 0, view);
   EXPECT_EQ(checks.standing_of("shop"), key_standing::last_resort);

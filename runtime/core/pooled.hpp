@@ -23,14 +23,14 @@ template <std::size_t Bytes, class Use>
 class block_pool {
  public:
   static void* take() {
-    if (first_ == nullptr) return allocate();
-    ++room_;
-    return std::exchange(first_, first_->next);
+    if (first == nullptr) return allocate();
+    ++room;
+    return std::exchange(first, first->next);
   }
   static void give_back(void* memory) {
-    if (room_ == 0) return ::operator delete(memory);
-    --room_;
-    first_ = new (memory) free_block{first_};
+    if (room == 0) return ::operator delete(memory);
+    --room;
+    first = new (memory) free_block{first};
   }
 
  private:
@@ -41,11 +41,11 @@ class block_pool {
   /// Opens the pool until its thread ends.
   struct owner {
     // Reuse would hide a use after free from AddressSanitizer.
-    owner() { room_ = &start_address_sanitizer != nullptr ? 0 : kept_bytes_max / Bytes; }
+    owner() { room = &start_address_sanitizer != nullptr ? 0 : kept_bytes_max / Bytes; }
     owner(const owner&) = delete;
     ~owner() {
-      while (first_ != nullptr) ::operator delete(take());
-      room_ = 0;
+      while (first != nullptr) ::operator delete(take());
+      room = 0;
     }
   };
 
@@ -57,8 +57,8 @@ class block_pool {
     return std::memset(::operator new(Bytes), 0, Bytes);
   }
 
-  static inline constinit thread_local free_block* first_ = nullptr;
-  static inline constinit thread_local std::size_t room_ = 0;  ///< In blocks.
+  static inline constinit thread_local free_block* first = nullptr;
+  static inline constinit thread_local std::size_t room = 0;  ///< In blocks.
 };
 
 /// The allocator of make_pooled(), which allocates only single objects.

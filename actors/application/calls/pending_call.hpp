@@ -17,22 +17,10 @@ namespace understudy {
 
 struct call_backlog;
 struct call_receiver;
+class pending_call;
 
-/// Its function call operator passes the outcome to the caller. Without an actor_call::inbox, that
-/// must only post a message.
-class pending_call : public inbox_task {
- public:
-  actor_call request;
-  call_outcome& outcome;  ///< Is written when the call ends.
-  /// Shows the outcome in the timeline of a simulation. May be empty.
-  std::function<void(const call_outcome&)> trace;
-
- protected:
-  explicit pending_call(call_outcome& place_of_outcome) : outcome(place_of_outcome) {}
-
- private:
-  friend class outgoing_calls;
-
+/// What outgoing_calls keeps of one call.
+struct call_progress {
   struct attempt {
     attempt(std::uint64_t own_number, const actor_location& at)
         : number(own_number), instance(at) {}
@@ -46,8 +34,6 @@ class pending_call : public inbox_task {
     std::weak_ptr<actor_request> local;     ///< Only for an outside client's call on this node.
     load_ticket load;                       ///< Only for a spread call.
   };
-
-  std::uint64_t previous_attempt() const { return previous ? previous->sent->number : 0; }
 
   call_receiver* to = nullptr;
   call_backlog* queue = nullptr;  ///< Null once the call has ended.
@@ -69,6 +55,24 @@ class pending_call : public inbox_task {
   pending_call *previous = nullptr, *next = nullptr;
   pending_call** last = nullptr;  ///< The list's entry in `queue`. Null without an order.
   std::optional<attempt> sent;    ///< nullopt while the call waits for an instance.
+};
+
+/// Its function call operator passes the outcome to the caller. Without an actor_call::inbox, that
+/// must only post a message.
+class pending_call : public inbox_task, private call_progress {
+ public:
+  actor_call request;
+  call_outcome& outcome;  ///< Is written when the call ends.
+  /// Shows the outcome in the timeline of a simulation. May be empty.
+  std::function<void(const call_outcome&)> trace;
+
+ protected:
+  explicit pending_call(call_outcome& place_of_outcome) : outcome(place_of_outcome) {}
+
+ private:
+  friend class outgoing_calls;
+
+  std::uint64_t previous_attempt() const { return previous ? previous->sent->number : 0; }
 };
 
 /// Passes the outcome to a function.
